@@ -15,10 +15,10 @@ import (
 	"concordat/node/transfer"
 )
 
-// snapshotPollInterval is how often the node checks whether to request or fetch a snapshot.
+// snapshotPollInterval is how often the node checks whether to request or copy a snapshot.
 const snapshotPollInterval = time.Second
 
-// startBackgroundJobs starts the configured periodic jobs: snapshots by time, copies of snapshots
+// startBackgroundJobs starts the configured periodic jobs: requests for snapshots, their copies
 // on a backup, pruning and scrubbing of files, and pruning of pending nodes.
 func (n *Node) startBackgroundJobs() {
 	c, r := n.opts.Config, n.currentReplica()
@@ -26,29 +26,34 @@ func (n *Node) startBackgroundJobs() {
 		n.goBackground(func(ctx context.Context) { retry.Every(ctx, interval, f) })
 	}
 	s := snapshots.Scheduler{
-		Ledger: r, Submit: func(tx *kv.Tx) (ledger.TxID, error) {
+		Ledger: r, Files: &snapshots.Files{Dir: n.opts.snapshotDirs()[0]},
+		Submit: func(tx *kv.Tx) (ledger.TxID, error) {
 			return r.Submit(tx, consensus.SubmitOptions{ForceSnapshot: true})
 		},
 		HasCapacity: func() bool {
 			return n.appOpen.Load() && n.disks.Status().State < capacity.Reserve &&
 				!n.snapshots.InCooldown()
 		},
+		ByGrowth: c.Snapshots.TxCount == nil,
 		Timer: snapshots.IntervalTimer{
 			Interval: c.Snapshots.Interval.Duration, MinTx: c.Snapshots.MinTx,
 		},
-		NewChooser: n.newSnapshotFetcher,
-		Now:        n.opts.Now, Log: n.opts.Log,
+		WriteCopy: n.snapshots.WriteCopy, NewChooser: n.newSnapshotFetcher,
+		Now: n.opts.Now, Log: n.opts.Log,
 	}
 	if interval := c.Snapshots.Interval.Duration; interval > 0 {
 		every(min(interval, snapshotPollInterval), s.RequestIfDue)
+	} else if s.ByGrowth {
+		every(snapshotPollInterval, s.RequestIfDue)
 	}
 	if c.Snapshots.Backup.Enabled {
-		every(snapshotPollInterval, s.FetchNewest)
+		every(snapshotPollInterval, s.CopyNewest)
 	}
 	if c.Cleanup.Enabled() {
 		files := &snapshots.Pruner{
 			Snapshots: n.opts.snapshotDirs()[0], MaxSnaps: c.Cleanup.Snapshots,
-			Ledger: n.opts.resolvePath(c.Ledger.Directory), MaxChunks: c.Cleanup.Chunks,
+			Downloads: &n.downloads,
+			Ledger:    n.opts.resolvePath(c.Ledger.Directory), MaxChunks: c.Cleanup.Chunks,
 			Archives: n.opts.archiveDirs(),
 			Verify:   n.verifySnapshot, VerifyChunk: n.scrubber.VerifyChunk,
 			OnBadSnapshot: n.scrubber.SuspectSnapshot,
@@ -95,6 +100,7 @@ func (n *Node) newSnapshotFetcher() *snapshots.Chooser {
 		Services: []*x509.Certificate{n.serviceCert.Load()},
 		MaxSize:  int64(b.MaxSize.Bytes), SizeKey: "snapshots.backup_fetch.max_size",
 		Source:   &transfer.PeerSource{Cluster: n.cluster, Self: n.ID()},
+		Turn:     &n.fetchTurn,
 		Attempts: int(min(b.Attempts, maxFetchAttempts)),
 		Interval: b.Interval.Duration, Log: n.opts.Log,
 	}

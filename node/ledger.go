@@ -36,10 +36,11 @@ func (s snapshotLedger) WaitCommitted(ctx context.Context, id ledger.TxID) error
 	return s.currentReplica().WaitCommitted(ctx, id)
 }
 
-// CanReplicate implements snapshots.Ledger. It is false while the node has no ledger.
-func (s snapshotLedger) CanReplicate() bool {
+// Leads implements snapshots.Ledger. It is false while the node has no ledger. The term is read
+// last, because it only grows.
+func (s snapshotLedger) Leads(view ledger.View) bool {
 	r := s.currentReplica()
-	return r != nil && r.CanReplicate()
+	return r != nil && r.CanReplicate() && r.Term() == view
 }
 
 // ViewHistory implements snapshots.Ledger.
@@ -175,7 +176,7 @@ func (n *Node) replicaConfig(c *config.Node, secrets *secret.Chain) consensus.Co
 		SigDelay:        c.LedgerSignatures.Delay.Duration,
 		SigRate:         signatureRate(&c.LedgerSignatures),
 		SigBurst:        int(min(c.LedgerSignatures.Burst, maxSigTxCount)),
-		SnapshotTxCount: c.Snapshots.TxCount, OnSnapshotDue: snapshotLedger{n}.onSnapshotDue,
+		SnapshotTxCount: c.Snapshots.Count(), OnSnapshotDue: snapshotLedger{n}.onSnapshotDue,
 		MaxUncommittedTx: int(min(c.Consensus.MaxUncommitted, maxSigTxCount)),
 		Log:              n.opts.Log, OnFatal: n.reportFatal,
 		Transport: n.cluster, Verifier: &membership.Signatures{Service: n.serviceCert.Load()},

@@ -91,8 +91,11 @@ type Node struct {
 	scrubber  *scrub.Scrubber
 	backup    scrub.Backup
 	rekeyer   *cluster.Rekeyer
-	// snapshots makes snapshots while this node is the primary.
+	// snapshots writes this node's snapshots.
 	snapshots *snapshots.Maker
+	// downloads are those of snapshots from this node. fetchTurn is snapshots.Chooser.Turn.
+	downloads snapshots.Downloads
+	fetchTurn sync.Mutex
 	server    *server.Server
 	measured  endpoints.LedgerMetrics
 	// disks watches the free space of the disks, and says whose writes to refuse.

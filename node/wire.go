@@ -37,10 +37,12 @@ func (n *Node) wireEndpoints() (err error) {
 			Rand: o.Random, Certified: n.certificates.certified.Load,
 		}),
 	})
-	files := &snapshots.Files{Dir: o.resolvePath(o.Config.Snapshots.Directory)}
+	files := &snapshots.Files{
+		Dir: o.resolvePath(o.Config.Snapshots.Directory), Downloads: &n.downloads,
+	}
 	n.snapshots = snapshots.NewMaker(snapshots.Config{
 		Files: files, Ledger: snapshotLedger{n}, Secrets: n.secrets, Log: o.Log,
-		HasFreeSpace: n.hasFreeSpace,
+		HasFreeSpace: n.hasFreeSpace, Copies: o.Config.Snapshots.Backup.Enabled,
 	})
 	n.index = index.New(index.Config{
 		Dir: o.stateDir(indexDir), Committed: n.cluster.Committed, Read: n.history.Writes,
@@ -150,7 +152,8 @@ func (n *Node) clusterConfig() cluster.Config {
 			Sealed: n.recovery.InProgress,
 		},
 		Files: cluster.Files{Ledger: append([]string{n.opts.resolvePath(c.Ledger.Directory)},
-			n.opts.archiveDirs()...), Snapshots: n.opts.snapshotDirs()},
+			n.opts.archiveDirs()...), Snapshots: n.opts.snapshotDirs(),
+			Downloads: &n.downloads},
 		Archive:   n.archive,
 		Storage:   operatorView{Node: n}.Storage,
 		HasDamage: func() bool { return n.scrubber.HasLedgerDamage() }, Suspect: n.suspectEntry,

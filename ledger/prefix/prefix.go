@@ -69,6 +69,7 @@ type Prefix struct {
 	tree    merkle.Frontier
 	running Mark // Rotation and LastSnapshot after last
 	views   []ledger.Seqno
+	asked   requests // since mark
 	// announced has the secrets of transactions that are checked but not applied.
 	announced         []announcedSecret
 	publicOnlyThrough ledger.Seqno // see AllowPublicOnlyThrough
@@ -115,7 +116,8 @@ type VerifiedEntry struct {
 	// Signature means that the entry signs Root, over everything before it.
 	Signature bool
 	Root      ledger.Digest
-	// SnapshotDue means that a scheduled snapshot is due at this signature transaction.
+	// SnapshotDue means that the primary probably makes a snapshot at this signature transaction.
+	// Only the evidence, which comes later, makes that certain.
 	SnapshotDue bool
 }
 
@@ -218,11 +220,14 @@ func (p *Prefix) acceptEntry(c *VerifiedEntry, leaf ledger.Digest) {
 			p.announced = append(p.announced, announcedSecret{from: p.last.Seqno + 1, secret: s})
 		}
 	}
+	p.asked.observe(e.Public.Writes)
+	chunkIsFull := p.running.Rotation.Due()
 	p.running.Rotation.Add(e.Header.Flags, e.Header.Total())
 	if c.Signature {
 		if p.snapshotInterval > 0 && p.last.Seqno-p.running.LastSnapshot >= p.snapshotInterval {
-			p.running.LastSnapshot, c.SnapshotDue = p.last.Seqno, true
+			p.running.LastSnapshot, p.asked.snapshot = p.last.Seqno, true
 		}
+		c.SnapshotDue, p.asked = p.asked.suggestSnapshot(e.Header.Flags, chunkIsFull), requests{}
 		p.mark = Mark{
 			Last: p.last, Peaks: p.tree, Leaf: leaf, Rotation: p.running.Rotation,
 			LastSnapshot: p.running.LastSnapshot,

@@ -3,6 +3,7 @@ package snapshot
 import (
 	"bytes"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -137,7 +138,29 @@ func (b *Builder) reserve(rank, size uint64) []byte {
 // The tag is at the front, and the digest covers it. So the sorted state is read twice: for the
 // tag, and then to write and hash it. The output is never read back, because the host can change
 // it.
-func (b *Builder) Finish(to io.Writer, key *secret.Secret) (digest ledger.Digest, err error) {
+func (b *Builder) Finish(to io.Writer, key *secret.Secret) (ledger.Digest, error) {
+	digest := b.writeEntry(to, b.completeFrame(key), key)
+	return digest, b.err
+}
+
+// ErrDiffers means that a state does not make the snapshot that the evidence names.
+var ErrDiffers = errors.New("this state makes another snapshot than the evidence names")
+
+// FinishProven is Finish for a snapshot that another node has written already. It reads the sorted
+// state once more, and writes nothing unless the entry has that digest. The other node's entry has
+// the same key and IV. A second plaintext under them would reveal where the two differ, and its tag
+// would let the disks' owners forge others.
+func (b *Builder) FinishProven(to io.Writer, key *secret.Secret, digest ledger.Digest) error {
+	f := b.completeFrame(key)
+	if b.writeEntry(io.Discard, f, key) != digest {
+		b.fail(ErrDiffers)
+	}
+	b.writeEntry(to, f, key)
+	return b.err
+}
+
+// completeFrame ends the sort, and computes the tag.
+func (b *Builder) completeFrame(key *secret.Secret) frame {
 	b.endMap()
 	if b.publicEnd == 0 {
 		b.publicEnd = b.size
@@ -151,10 +174,17 @@ func (b *Builder) Finish(to io.Writer, key *secret.Secret) (digest ledger.Digest
 	}
 	stream := key.NewStream(f.iv())
 	b.encrypt(f, stream, stream.HashAdditional, stream.HashCiphertext)
-	if b.err != nil { // the tag of a part must not be known
-		return digest, b.err
+	if b.err == nil { // the tag of a part must not be known
+		f.tag = stream.Tag()
 	}
-	f.tag = stream.Tag()
+	return f
+}
+
+// writeEntry writes the entry and returns its digest. After an error it writes nothing.
+func (b *Builder) writeEntry(to io.Writer, f frame, key *secret.Secret) (digest ledger.Digest) {
+	if b.err != nil {
+		return digest
+	}
 	h := sha256.New()
 	write := func(piece []byte) {
 		h.Write(piece)
@@ -164,7 +194,7 @@ func (b *Builder) Finish(to io.Writer, key *secret.Secret) (digest ledger.Digest
 	write(f.encode())
 	b.encrypt(f, key.NewStream(f.iv()), write, write)
 	h.Sum(digest[:0])
-	return digest, b.err
+	return digest
 }
 
 // encrypt passes on the public domain and then the encrypted private one, in pieces, until there is

@@ -33,6 +33,7 @@ import (
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
 	"concordat/node/scrub"
+	"concordat/node/snapshots"
 )
 
 // Config has what a Cluster needs from its own node. What changes while the node runs is a
@@ -108,7 +109,11 @@ type Recovery struct {
 }
 
 // Files names folders. The node writes to the first one of each list.
-type Files struct{ Ledger, Snapshots []string }
+type Files struct {
+	Ledger, Snapshots []string
+	// Downloads learns which snapshots other nodes are reading.
+	Downloads *snapshots.Downloads
+}
 
 // Cluster connects one node with the others.
 type Cluster struct {

@@ -136,6 +136,9 @@ func (s peerServer) handleSnapshotList(_ context.Context, _ *channel.Remote, _ p
 	return writeResponse(w, text, err)
 }
 
+// filePieceBytes is the size of the pieces of a snapshot. A broken connection loses less than one.
+const filePieceBytes = 256 << 10
+
 func (s peerServer) handleSnapshot(ctx context.Context, _ *channel.Remote, _ peer.Level, req []byte,
 	w peer.ResponseWriter) error {
 	const maxName = 256
@@ -149,7 +152,7 @@ func (s peerServer) handleSnapshot(ctx context.Context, _ *channel.Remote, _ pee
 	}
 	defer file.Close()
 	size := uint64(file.Size)
-	buffer := make([]byte, min(pieceBytes, size))
+	buffer := make([]byte, min(filePieceBytes, size))
 	for offset < size && ctx.Err() == nil {
 		piece := buffer[:min(uint64(len(buffer)), size-offset)]
 		if _, err := file.ReadAt(piece, int64(offset)); err != nil {
@@ -167,8 +170,8 @@ func (s peerServer) handleSnapshot(ctx context.Context, _ *channel.Remote, _ pee
 func (s peerServer) openSnapshot(name string) (file *snapshots.File, err error) {
 	err = snapshots.ErrNotFound
 	for _, dir := range s.cfg.Files.Snapshots {
-		if file, err = (&snapshots.Files{Dir: dir}).Open(name); !errors.Is(err,
-			snapshots.ErrNotFound) {
+		files := snapshots.Files{Dir: dir, Downloads: s.cfg.Files.Downloads}
+		if file, err = files.Open(name); !errors.Is(err, snapshots.ErrNotFound) {
 			break
 		}
 	}

@@ -272,7 +272,7 @@ type Ledger struct {
 // Snapshots has the settings for making snapshots. Nodes that join or recover use them.
 type Snapshots struct {
 	Directory string        `key:"directory,path"`
-	TxCount   uint64        `key:"tx_count"`
+	TxCount   *uint64       `key:"tx_count"`      // nil makes them as the ledger grows
 	Interval  Duration      `key:"time_interval"` // 0 makes none by time
 	MinTx     uint64        `key:"min_tx_count"`  // makes one after more than this many transactions
 	ReadOnly  string        `key:"read_only_directory,path"`
@@ -281,7 +281,15 @@ type Snapshots struct {
 	Receipt string `key:"receipt_format,one of:json|cose"`
 }
 
-// SnapshotFetch makes backups copy the snapshots of the primary.
+// Count returns the transactions from one snapshot to the next, 0 if none is made by count.
+func (s *Snapshots) Count() uint64 {
+	if s.TxCount == nil {
+		return 0
+	}
+	return *s.TxCount
+}
+
+// SnapshotFetch makes backups write the snapshots of the primary too, or else fetch them.
 type SnapshotFetch struct {
 	Enabled   bool     `key:"enabled"`
 	Attempts  uint64   `key:"max_attempts"`

@@ -25,7 +25,7 @@ func Default() Node {
 			StateCache: mustSize("256MB"), ScrubInterval: Duration{24 * time.Hour}, ScrubPercent: 1,
 		},
 		Snapshots: Snapshots{
-			Directory: "snapshots", TxCount: 10000, MinTx: 2, Receipt: "json",
+			Directory: "snapshots", MinTx: 2, Receipt: "json",
 			Backup: SnapshotFetch{
 				Attempts: 3, Interval: Duration{time.Second}, MaxSize: mustSize("200MB"),
 			},

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/base/retry"
 	"concordat/ledger/chunk"
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
@@ -55,12 +55,16 @@ type Chooser struct {
 	SizeKey string
 	// Source is nil if no snapshot may be fetched.
 	Source Source
-	// Attempts is how often the other nodes are asked, with a delay of Interval.
+	// Turn, if set, is held by Copy and Replace, so that no two Choosers fetch the same file.
+	Turn *sync.Mutex
+	// Attempts is how often the other nodes are asked in vain, with a delay of Interval.
 	Attempts int
 	Interval time.Duration
 	Log      *slog.Logger
 
-	rejected map[string]bool // the snapshots that have a warning in the log
+	rejected   map[string]bool // the snapshots that have a warning in the log
+	isFetching bool            // the last transfer has left a part
+	restarted  string          // the last snapshot whose parts did not fit each other
 }
 
 // Choice is a snapshot to start from. Its receiver closes it.
@@ -83,7 +87,9 @@ func (c *Chooser) Choose(ctx context.Context, notAfter ledger.Seqno) *Choice {
 	if c.Source == nil || have >= notAfter {
 		return best
 	}
-	fetched := c.fetchNewest(ctx, have, notAfter)
+	fetched, _ := c.fetchAny(ctx, notAfter, func(offers []Offer) []Offer { // the log has the errors
+		return c.usableOffers(offers, fetchThreshold(have, offers), notAfter)
+	})
 	if fetched == nil && ctx.Err() == nil {
 		return best
 	}
@@ -166,33 +172,6 @@ func (c *Chooser) verifyReceipt(l *Loaded) error {
 		}
 	}
 	return err
-}
-
-// fetchNewest fetches the newest usable snapshot of the other nodes that is worth fetching.
-func (c *Chooser) fetchNewest(ctx context.Context, have, notAfter ledger.Seqno) *Choice {
-	for attempt := 1; ctx.Err() == nil; attempt++ {
-		offers, err := c.Source.Offers(ctx, notAfter)
-		for _, o := range c.usableOffers(offers, fetchThreshold(have, offers), notAfter) {
-			choice, bad := c.fetchAndStore(ctx, o)
-			var lost *interruptedError
-			switch {
-			case bad == nil:
-				return choice
-			case ctx.Err() != nil:
-				return nil
-			case errors.As(bad, &lost):
-				c.Log.Warn("fetching a snapshot failed", "file", o.displayName(), "err", lost.err)
-				err = lost.err
-			default:
-				c.rejectOnce(o.displayName(), bad)
-			}
-		}
-		if err == nil || attempt >= c.Attempts {
-			return nil // all nodes answered and have none, or this was the last attempt
-		}
-		_ = retry.Sleep(ctx, c.Interval) // the loop checks ctx
-	}
-	return nil
 }
 
 func (o *Offer) displayName() string { return o.Name + " of " + o.From }

@@ -1,12 +1,12 @@
 // Package snapshots makes, fetches, finds, serves and prunes a node's snapshot files.
 //
-// Only the primary makes snapshots, at signature transactions that consensus chooses. It pins the
-// state there and writes it on a separate goroutine. Then it proves the snapshot by a transaction
-// with the snapshot's digest as claims digest. The file gets its final name when it has the receipt
-// of that transaction and is on the disk.
+// The primary makes snapshots at signature transactions that consensus chooses. It pins the state
+// there and writes it on a separate goroutine. Then it proves the snapshot by a transaction with
+// the snapshot's digest as claims digest. The file gets its final name when it has the receipt of
+// that transaction and is on the disk. A backup then writes the same file from its own state.
 //
-// A Scheduler requests snapshots by time, and fetches copies on a backup. A Pruner removes old
-// snapshots, and ledger files that an archive has.
+// A Scheduler requests snapshots by the ledger's growth and by time, and gets a backup its copies.
+// A Pruner removes old snapshots, and ledger files that an archive has.
 //
 // The folders are not trusted. So each reader of a snapshot must check it (package
 // ledger/snapshot).
@@ -33,6 +33,8 @@ var ErrNotFound = errors.New("there is no such file")
 type Files struct {
 	Dir string
 	FS  chunk.FS // nil: the operating system's
+	// Downloads, if set, learns which of the files that Open returns are being read.
+	Downloads *Downloads
 }
 
 func (f *Files) fileSystem() chunk.FS {
@@ -82,7 +84,11 @@ func (f *Files) Open(name string) (*File, error) {
 	if !ok || !n.Committed || n.String() != name {
 		return nil, ErrNotFound
 	}
-	return openFile(f.fileSystem(), f.filePath(name))
+	file, err := openFile(f.fileSystem(), f.filePath(name))
+	if err == nil && f.Downloads != nil {
+		file.ReaderAt = &trackedFile{file.ReaderAt, f.Downloads, name, file.Size}
+	}
+	return file, err
 }
 
 // File is an open file whose content no longer changes.
@@ -169,6 +175,23 @@ func (f *Files) createPending(name snapshot.Name) (*pendingFile, error) {
 	return &pendingFile{files: f, path: path, file: file}, nil
 }
 
+// resumePending opens the unfinished file that an earlier transfer has left, or else makes an empty
+// one. It keeps only bytes of the entry, because each node adds a receipt of its own.
+func (f *Files) resumePending(name snapshot.Name, maxSize int64) (*pendingFile, error) {
+	name.Committed = false
+	path := f.filePath(name.String())
+	file, err := f.fileSystem().OpenWrite(path)
+	if err != nil {
+		return f.createPending(name)
+	}
+	size, err := snapshot.EntryBytesIn(file)
+	if err == nil && size <= maxSize && file.Truncate(size) == nil {
+		return &pendingFile{files: f, path: path, file: file, size: size}, nil
+	}
+	_ = file.Close() // its content is of no use
+	return f.createPending(name)
+}
+
 // removeUnfinished removes the unfinished snapshots before a seqno. A node that ends while it makes
 // or fetches one leaves it, with up to the size of the state. If one is still being written, it
 // fails in favour of the newer one.
@@ -233,6 +256,9 @@ type scratchFile struct {
 
 func (s *scratchFile) create() (snapshot.Scratch, error) {
 	fs := s.files.fileSystem()
+	if err := fs.MkdirAll(s.files.Dir); err != nil {
+		return nil, err
+	}
 	file, err := fs.Create(s.path)
 	if err != nil {
 		return nil, err

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"runtime"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -25,7 +24,8 @@ type Ledger interface {
 	// SubmitEvidence sequences the evidence, with the digest of the snapshot as claims digest.
 	SubmitEvidence(tx *kv.Tx, digest ledger.Digest) (ledger.TxID, error)
 	WaitCommitted(ctx context.Context, id ledger.TxID) error
-	CanReplicate() bool
+	// Leads reports whether this node is the primary of a view, and can write.
+	Leads(view ledger.View) bool
 	// ViewHistory returns the first seqno of each view, from view 1 to the committed one.
 	ViewHistory() []ledger.Seqno
 	// Leaf returns the Merkle leaf of a committed transaction.
@@ -48,21 +48,33 @@ type Config struct {
 	// HasFreeSpace, if set, reports whether the disk of a folder keeps its reserve if it takes so
 	// many more bytes.
 	HasFreeSpace func(dir string, bytes int64) bool
+	// Copies makes a backup keep the state of each snapshot that is due, for Maker.WriteCopy.
+	Copies bool
 }
 
-// Maker makes snapshots, one at a time. It works only on the primary, which alone can write the
-// evidence.
+// Maker makes snapshots, one at a time. The primary that signed at a snapshot's seqno writes it at
+// once, and then the evidence. Every other node writes it only if it matches that evidence (see
+// draft.go). So one seqno has one plaintext on all disks, even if the states of the nodes differ.
 type Maker struct {
 	cfg           Config
 	start         time.Time
 	wake          chan struct{}
-	next          atomic.Pointer[Due] // the newest snapshot that is due
+	next          atomic.Pointer[job] // the newest snapshot that is due
 	done          atomic.Bool         // true once Run has ended
 	cooldownUntil atomic.Int64        // time since start until which no snapshot by count is begun
 
 	maxSize  uint64 // snapshot.MaxEntry, less in tests
 	tooLarge atomic.Bool
 	lastSize int64 // of the newest snapshot that Run has made
+
+	copying
+}
+
+// job is a Due that the Maker has taken.
+type job struct {
+	Due
+	isOwn     bool // this node signed there
+	requested bool // the ledger has a request for it
 }
 
 // Due is a committed signature transaction at which a snapshot is due.
@@ -76,6 +88,7 @@ type Due struct {
 func NewMaker(cfg Config) *Maker {
 	return &Maker{
 		cfg: cfg, start: time.Now(), wake: make(chan struct{}, 1), maxSize: snapshot.MaxEntry,
+		copying: copying{copyRequests: make(chan copyRequest)},
 	}
 }
 
@@ -84,14 +97,15 @@ func NewMaker(cfg Config) *Maker {
 // nothing but write snapshots.
 const cooldownFactor = 10
 
-// Due asks for a snapshot, and takes over its state. It never blocks. If several become due while
-// one is being made, only the newest of them is made.
+// Due asks for a snapshot, and takes over its state. It waits for no snapshot. If several
+// become due while one is being made, only the newest of them is made. One goroutine calls it.
 func (m *Maker) Due(d Due) {
-	if !m.cfg.Ledger.CanReplicate() || !d.Forced && m.InCooldown() {
+	j := &job{Due: d, isOwn: m.cfg.Ledger.Leads(d.ID.View), requested: m.isRequested(&d)}
+	if j.isOwn && !d.Forced && m.InCooldown() || !j.isOwn && !m.wantsDraft(j) {
 		d.State.Release()
 		return
 	}
-	if old := m.next.Swap(&d); old != nil {
+	if old := m.next.Swap(j); old != nil {
 		old.State.Release()
 		m.cfg.Log.Info("a snapshot is left out: the one before it is not done, and a newer one is due", "seqno", old.ID.Seqno)
 	}
@@ -115,28 +129,48 @@ func (m *Maker) Run(ctx context.Context) {
 	defer func() {
 		m.done.Store(true)
 		m.dropQueued()
+		m.dropDrafts(func(*draft) bool { return true })
 	}()
+	expiry := time.NewTicker(minDraftLife)
+	defer expiry.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-m.wake:
-		}
-		d := m.next.Swap(nil)
-		if d == nil {
-			continue
-		}
-		start := time.Now()
-		name, size, err := m.makeSnapshot(ctx, d)
-		m.tooLarge.Store(errors.Is(err, snapshot.ErrTooLarge))
-		switch {
-		case err == nil:
-			m.cfg.Log.Info("snapshot written", "file", name.String(), "bytes", size,
-				"took", time.Since(start).Round(time.Millisecond))
-		case ctx.Err() == nil: // only a warning, because the ledger has everything
-			m.cfg.Log.Warn("a snapshot could not be made", "seqno", d.ID.Seqno, "err", err)
+			m.runQueued(ctx)
+		case r := <-m.copyRequests:
+			m.runQueued(ctx) // it may be the one that is asked for
+			r.result <- m.writeCopy(ctx, r)
+		case now := <-expiry.C:
+			m.dropDrafts(func(d *draft) bool { return now.After(d.expires) })
 		}
 	}
+}
+
+func (m *Maker) runQueued(ctx context.Context) {
+	j := m.next.Swap(nil)
+	if j == nil {
+		return
+	}
+	if !j.isOwn {
+		m.keepDraft(ctx, j)
+		return
+	}
+	start := time.Now()
+	name, size, err := m.makeSnapshot(ctx, &j.Due)
+	m.tooLarge.Store(errors.Is(err, snapshot.ErrTooLarge))
+	switch {
+	case err == nil:
+		m.logWritten(name, size, start)
+	case ctx.Err() == nil: // only a warning, because the ledger has everything
+		m.cfg.Log.Warn("a snapshot could not be made", "seqno", j.ID.Seqno, "err", err)
+	}
+}
+
+func (m *Maker) logWritten(name snapshot.Name, size int64, start time.Time) {
+	m.cfg.Log.Info("snapshot written", "file", name.String(), "bytes", size,
+		"took", time.Since(start).Round(time.Millisecond))
 }
 
 func (m *Maker) dropQueued() {
@@ -149,9 +183,6 @@ func (m *Maker) dropQueued() {
 func (m *Maker) makeSnapshot(ctx context.Context,
 	d *Due) (name snapshot.Name, size int64, err error) {
 	began := time.Since(m.start)
-	if m.lastSize > gcIntervalBytes {
-		runtime.GC() // so that the sort reuses the garbage of earlier work, such as the scrubber's
-	}
 	file, digest, err := m.writeEntry(ctx, d)
 	now := time.Since(m.start)
 	m.cooldownUntil.Store(int64(now + cooldownFactor*(now-began)))
@@ -171,45 +202,64 @@ func (m *Maker) makeSnapshot(ctx context.Context,
 	return name, file.size, err
 }
 
-// writeEntry writes the entry of the snapshot to an unfinished file. It releases the state as soon
-// as that is read, because until then no newer write is flushed.
+// writeEntry writes the entry of the snapshot to an unfinished file.
 func (m *Maker) writeEntry(ctx context.Context,
 	d *Due) (file *pendingFile, digest ledger.Digest, err error) {
-	release := sync.OnceFunc(d.State.Release)
-	defer release()
+	// The evidence needs the digest, so the name has the first seqno that it can get.
+	file, err = m.files().createPending(snapshot.Name{Seqno: d.ID.Seqno, Evidence: d.ID.Seqno + 1})
+	if err != nil {
+		d.State.Release()
+		return nil, digest, fmt.Errorf("snapshots.directory: %w", err)
+	}
+	state, err := m.readState(ctx, d)
+	if err == nil {
+		defer state.scratch.close()
+		digest, err = state.builder.Finish(file, state.key)
+	}
+	if err != nil {
+		return nil, digest, errors.Join(err, file.abort())
+	}
+	return file, digest, nil
+}
+
+// files returns the folder, in which no file takes the reserve of the disk.
+func (m *Maker) files() *Files {
+	files := m.cfg.Files
+	if m.cfg.HasFreeSpace == nil {
+		return files
+	}
+	return &Files{Dir: files.Dir, FS: KeepReserve(files.fileSystem(), m.cfg.HasFreeSpace)}
+}
+
+// readState sorts the state of a snapshot, and releases it, because until then no newer write is
+// flushed. The caller closes the draft's scratch file.
+func (m *Maker) readState(ctx context.Context, d *Due) (*draft, error) {
+	defer d.State.Release()
+	if m.lastSize > gcIntervalBytes {
+		runtime.GC() // so that the sort reuses the garbage of earlier work, such as the scrubber's
+	}
 	at := d.ID.Seqno
 	leaf, err := m.cfg.Ledger.Leaf(ctx, at)
 	if err != nil {
-		return nil, digest, err
+		return nil, err
 	}
 	key, ok := m.cfg.Secrets.At(at)
 	if !ok {
-		return nil, digest, fmt.Errorf("no ledger secret is known for %d", at)
+		return nil, fmt.Errorf("no ledger secret is known for %d", at)
 	}
-	files := m.cfg.Files
-	if m.cfg.HasFreeSpace != nil {
-		files = &Files{Dir: files.Dir, FS: KeepReserve(files.fileSystem(), m.cfg.HasFreeSpace)}
-	}
-	// The evidence needs the digest, so the name has the first seqno that it can get.
-	if file, err = files.createPending(snapshot.Name{Seqno: at, Evidence: at + 1}); err != nil {
-		return nil, digest, fmt.Errorf("snapshots.directory: %w", err)
-	}
-	scratch := scratchFile{files: files, path: file.path + ".sort"}
-	defer scratch.close()
+	files := m.files()
+	scratch := &scratchFile{files: files, path: files.filePath(fmt.Sprintf("snapshot_%d.sort", at))}
 	b, p := snapshot.NewBuilder(at, leaf, viewsAt(m.cfg.Ledger.ViewHistory(), at)), newPacer()
 	b.LimitSize(m.maxSize)
 	b.NewScratch, b.Pause = scratch.create, func() error {
 		p.throttle()
 		return ctx.Err()
 	}
-	err = Collect(ctx, d.State, b)
-	if release(); err == nil {
-		digest, err = b.Finish(file, key)
+	if err := Collect(ctx, d.State, b); err != nil {
+		scratch.close()
+		return nil, err
 	}
-	if err != nil {
-		return nil, digest, errors.Join(err, file.abort())
-	}
-	return file, digest, nil
+	return &draft{at: at, builder: b, key: key, scratch: scratch}, nil
 }
 
 // pacer slows background work down, so that requests need not wait for it. The work gets at most

@@ -82,10 +82,10 @@ func (s *service) WaitCommitted(context.Context, ledger.TxID) error {
 	return s.commit
 }
 
-func (s *service) CanReplicate() bool {
+func (s *service) Leads(view ledger.View) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return !s.backup
+	return !s.backup && view == 2
 }
 
 func (s *service) ViewHistory() []ledger.Seqno { return []ledger.Seqno{1, 1, 900} }

@@ -25,6 +25,8 @@ import (
 type Pruner struct {
 	Snapshots string  // the folder
 	MaxSnaps  *uint64 // nil for all
+	// Downloads has the snapshots that stay a little longer; nil for none.
+	Downloads *Downloads
 	Ledger    string
 	MaxChunks *uint64
 	Archives  []string // folders that may have copies of ledger files
@@ -103,7 +105,20 @@ func (p *Pruner) splitSnapshots(paths []string) (kept, surplus []string) {
 		return paths[:min(len(paths), 2)], nil
 	}
 	n := min(uint64(len(paths)), *p.MaxSnaps)
-	return paths[:n], paths[n:]
+	return paths[:n], p.withoutDownloads(paths[n:])
+}
+
+// maxHeld bounds the snapshots that stay for downloads, which anybody may begin.
+const maxHeld = 2
+
+// withoutDownloads leaves out the newest of some snapshots that are being downloaded.
+func (p *Pruner) withoutDownloads(paths []string) (idle []string) {
+	for i, path := range paths {
+		if held := i - len(idle); held == maxHeld || !p.Downloads.inProgress(filepath.Base(path)) {
+			idle = append(idle, path)
+		}
+	}
+	return idle
 }
 
 func (p *Pruner) warnOnce(what string, err error) {

@@ -1,7 +1,6 @@
 package snapshots
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -39,8 +38,10 @@ func CheckIntact(fs chunk.Source, path string) error {
 // Replace fetches a damaged or missing snapshot of the first directory again. If no node has it, a
 // newer one does as well, here or there. Only then the bad file gets another name.
 func (c *Chooser) Replace(ctx context.Context, bad snapshot.Name) error {
+	defer c.takeTurn()()
+	clear(c.rejected) // the other nodes mend their files too
 	path := filepath.Join(c.Dirs[0], bad.String())
-	good, err := c.fetchBetween(ctx, bad.Seqno-1, bad.Seqno)
+	good, err := c.fetchVerified(ctx, bad.Seqno-1, bad.Seqno)
 	if err != nil {
 		good, err = c.findNewer(ctx, bad.Seqno)
 	}
@@ -59,21 +60,16 @@ func (c *Chooser) findNewer(ctx context.Context, after ledger.Seqno) (string, er
 	if path := filepath.Join(c.Dirs[0], name.String()); ok && c.verifyPath(path) == nil {
 		return path, nil
 	}
-	return c.fetchBetween(ctx, after, math.MaxInt64)
+	return c.fetchVerified(ctx, after, math.MaxInt64)
 }
 
-// fetchBetween fetches the newest good snapshot in a range, and returns its path.
-func (c *Chooser) fetchBetween(ctx context.Context, after, notAfter ledger.Seqno) (string, error) {
-	offers, err := c.Source.Offers(ctx, notAfter)
-	for _, o := range c.usableOffers(offers, after, notAfter) {
-		var choice *Choice
-		choice, err = c.fetchAndStore(ctx, o)
-		if err == nil {
-			choice.Close()
-			return choice.Path, c.verifyPath(choice.Path) // it may not have got its name
-		}
+// fetchVerified is fetchBetween, and reads the file again: it may not have got its name.
+func (c *Chooser) fetchVerified(ctx context.Context, after, notAfter ledger.Seqno) (string, error) {
+	path, err := c.fetchBetween(ctx, after, notAfter)
+	if err != nil {
+		return "", err
 	}
-	return "", cmp.Or(err, errNotOffered)
+	return path, c.verifyPath(path)
 }
 
 func (c *Chooser) verifyPath(path string) error {

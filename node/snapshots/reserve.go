@@ -13,7 +13,7 @@ var errReserve = fmt.Errorf("%w beyond ledger.free_space_reserve", syscall.ENOSP
 // reserveStep is how much is written after one check of the free space.
 const reserveStep = 1 << 20
 
-// KeepReserve returns a file system whose new files grow only while hasFreeSpace allows it. A
+// KeepReserve returns a file system whose files grow only while hasFreeSpace allows it. A
 // snapshot may be far larger than the reserve, and its disk is mostly that of the ledger.
 func KeepReserve(fs chunk.FS, hasFreeSpace func(dir string, bytes int64) bool) chunk.FS {
 	return reserveFS{fs, hasFreeSpace}
@@ -26,7 +26,17 @@ type reserveFS struct {
 
 // Create implements chunk.FS.
 func (r reserveFS) Create(path string) (chunk.File, error) {
-	file, err := r.FS.Create(path)
+	return r.limitGrowth(r.FS.Create, path)
+}
+
+// OpenWrite implements chunk.FS.
+func (r reserveFS) OpenWrite(path string) (chunk.File, error) {
+	return r.limitGrowth(r.FS.OpenWrite, path)
+}
+
+func (r reserveFS) limitGrowth(open func(string) (chunk.File, error),
+	path string) (chunk.File, error) {
+	file, err := open(path)
 	if err != nil {
 		return nil, err
 	}

@@ -2,7 +2,9 @@ package snapshots
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"os"
 	"time"
 
 	"concordat/governance/tables"
@@ -17,70 +19,125 @@ type SchedulerLedger interface {
 	Committed() ledger.TxID
 	Last() ledger.TxID
 	Begin() *kv.Tx
+	ViewAt(ledger.Seqno) (ledger.View, bool)
+	// BytesAfter returns the size of the ledger files that begin after a seqno.
+	BytesAfter(ledger.Seqno) int64
 }
 
-// Scheduler keeps a node's snapshots new. The primary asks for them, and a backup fetches copies.
+// Scheduler keeps a node's snapshots new. The primary asks for them, and a backup makes copies.
 type Scheduler struct {
 	Ledger SchedulerLedger
+	Files  *Files
 	// Submit sequences a transaction that asks for a snapshot, and releases it.
 	Submit func(*kv.Tx) (ledger.TxID, error)
 	// HasCapacity reports whether this node has free space and time for another snapshot.
 	HasCapacity func() bool
-	Timer       IntervalTimer
+	// ByGrowth makes snapshots due as the ledger grows. Timer does so by time, if it has an interval.
+	ByGrowth bool
+	Timer    IntervalTimer
+	// WriteCopy is Maker.WriteCopy.
+	WriteCopy func(context.Context, snapshot.Evidence, ledger.TxID) error
 	// NewChooser returns the Chooser that fetches snapshots from other nodes.
 	NewChooser func() *Chooser
 	Now        func() time.Time
 	Log        *slog.Logger
 
-	// the newest snapshot that FetchNewest, its owner, fetched or failed to
-	lastAttempted ledger.Seqno
+	lastRequest   ledger.Seqno // of RequestIfDue, its owner
+	lastAttempted ledger.Seqno // the newest snapshot that CopyNewest, its owner, copied or failed to
 }
 
-// newestEvidence returns the seqno of the newest snapshot with evidence in the ledger, and the
-// seqno of that evidence.
-func (s *Scheduler) newestEvidence() (at, evidence ledger.Seqno) {
+// newestEvidence returns the newest evidence in the ledger and its seqno, zeros for none.
+func (s *Scheduler) newestEvidence() (e snapshot.Evidence, at ledger.Seqno) {
 	tx := s.Ledger.Begin()
 	defer tx.Release()
 	table := tx.Map(snapshot.EvidenceTable)
 	if row, ok := table.Get([]byte(ledger.SingleKey)); ok {
-		if e, err := snapshot.ParseEvidence(row); err == nil {
-			at = e.Version
-		}
-		evidence, _ = table.Version([]byte(ledger.SingleKey))
+		e, _ = snapshot.ParseEvidence(row) // after an error it names no snapshot
+		at, _ = table.Version([]byte(ledger.SingleKey))
 	}
-	return at, evidence
+	return e, at
 }
 
 // RequestIfDue asks for a snapshot if the newest one is too old. As with snapshots by count, it
 // does not when the disk is nearly full or the node would do nothing but write snapshots.
 func (s *Scheduler) RequestIfDue(context.Context) {
 	newest, _ := s.newestEvidence()
-	if !s.Timer.Due(s.Now(), newest, s.Ledger.Last().Seqno, s.Ledger.CanReplicate() &&
-		s.HasCapacity()) {
+	last, able := s.Ledger.Last().Seqno, s.Ledger.CanReplicate() && s.HasCapacity()
+	byTime := s.Timer.Interval > 0 && s.Timer.Due(s.Now(), newest.Version, last, able)
+	if !byTime && !(able && s.ByGrowth && s.hasGrown(max(newest.Version, s.lastRequest), last)) {
 		return
 	}
 	tx := s.Ledger.Begin()
+	var id ledger.TxID
 	err := tables.SnapshotRequest.Put(tx, true)
 	if err != nil {
 		tx.Release()
 	} else {
-		_, err = s.Submit(tx)
+		id, err = s.Submit(tx)
 	}
 	if err != nil {
 		s.Log.Info("asking for a snapshot failed: another one is due later", "err", err)
-	}
-}
-
-// FetchNewest fetches the newest snapshot on a backup, unless it tried that one before.
-func (s *Scheduler) FetchNewest(ctx context.Context) {
-	at, evidence := s.newestEvidence()
-	if at <= s.lastAttempted || evidence > s.Ledger.Committed().Seqno || s.Ledger.CanReplicate() {
 		return
 	}
-	if err := s.NewChooser().Copy(ctx, at); err != nil && ctx.Err() == nil {
-		s.Log.Warn("a snapshot could not be copied; the next one will be", "seqno", at, "err", err)
+	s.lastRequest = id.Seqno
+}
+
+// The schedule by growth. A snapshot saves those who join or recover the ledger before it, and
+// costs its own size.
+const (
+	// Less ledger than both of these is applied within a second or two.
+	minGrowthTx    = 10_000
+	minGrowthBytes = 64 << 20
+	// growthDivisor makes a snapshot due when the ledger since the last one has half of its size.
+	// So snapshots cost a disk at most three times the ledger, however large the state is.
+	growthDivisor = 2
+	// maxSnapshotAge serves a large state with few writes. `concordat status` wants a snapshot of
+	// the last week in a backup, and that may have only the second newest.
+	maxSnapshotAge = 3 * 24 * time.Hour
+)
+
+// hasGrown reports whether the ledger between two seqnos is worth a snapshot. All that it needs is
+// in the node's files, so a restart or an election does not delay a snapshot. A node that has none
+// makes one as soon as a small state would get one.
+func (s *Scheduler) hasGrown(since, last ledger.Seqno) bool {
+	grown := s.Ledger.BytesAfter(since)
+	if last < since+minGrowthTx && grown < minGrowthBytes {
+		return false
 	}
-	s.lastAttempted = at
+	name, ok, _ := s.Files.Newest(0) // after an error there is none
+	if !ok {
+		return true
+	}
+	info, err := os.Stat(s.Files.filePath(name.String()))
+	return err != nil || grown >= info.Size()/growthDivisor ||
+		s.Now().Sub(info.ModTime()) >= maxSnapshotAge
+}
+
+// CopyNewest gets this node the newest snapshot, unless it tried that one before. A backup fetches
+// it only if it cannot write it from its own state.
+func (s *Scheduler) CopyNewest(ctx context.Context) {
+	committed := s.Ledger.Committed().Seqno // first, or an election could replace the evidence
+	e, at := s.newestEvidence()
+	if e.Version <= s.lastAttempted || at > committed {
+		return
+	}
+	s.lastAttempted = e.Version
+	view, _ := s.Ledger.ViewAt(at) // each committed seqno has one
+	err := s.WriteCopy(ctx, e, ledger.TxID{View: view, Seqno: at})
+	if err == nil || ctx.Err() != nil {
+		return
+	}
+	if !errors.Is(err, errNoDraft) {
+		s.Log.Warn("a snapshot could not be written from this node's state",
+			"seqno", e.Version, "err", err)
+	}
+	if s.Ledger.CanReplicate() { // it has made the snapshot, or makes the next one
+		return
+	}
+	if err := s.NewChooser().Copy(ctx, e.Version); err != nil && ctx.Err() == nil {
+		s.Log.Warn("a snapshot could not be copied; the next one will be",
+			"seqno", e.Version, "err", err)
+	}
 }
 
 // IntervalTimer tells when a snapshot is due by time. One goroutine uses it.
