@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/silence"
 	"concordat/ledger/chunk"
 )
 
@@ -62,11 +63,12 @@ type Archive struct {
 	// mu is never held across a request.
 	mu struct {
 		sync.Mutex
-		files    []file    // of the last good list: ascending, not overlapping, never changed
-		listedAt time.Time // when the last attempt ended
-		listErr  error     // of that attempt
-		snapshot string    // the snapshotHeader of the last good list
-		windows  []*window // the last used one first
+		files     []file    // of the last good list: ascending, not overlapping, never changed
+		listedAt  time.Time // when the last attempt ended
+		listErr   error     // of that attempt
+		snapshot  string    // the snapshotHeader of the last good list
+		windows   []*window // the last used one first
+		transfers map[*transfer]bool
 		// pausedUntil is set by a timeout. Requests fail at once until then.
 		pausedUntil time.Time
 		warnedAt    time.Time
@@ -83,11 +85,13 @@ type window struct {
 // New returns an Archive that works until ctx ends. It sends nothing yet.
 func New(ctx context.Context, c Config) *Archive {
 	c.URL = strings.TrimSuffix(c.URL, "/")
-	return &Archive{
+	a := &Archive{
 		cfg: c, ctx: ctx, transport: newTransport(), timeout: requestTimeout,
 		reads: make(chan struct{}, maxReads), largeRead: make(chan struct{}, 1),
 		listing: make(chan struct{}, 1),
 	}
+	a.mu.transfers = map[*transfer]bool{}
+	return a
 }
 
 // ReadRun returns entries of one file from first on, back to back, and the seqno of the last one.
@@ -117,8 +121,8 @@ func (a *Archive) findWindow(seqno ledger.Seqno) (*window, error) {
 	if w := a.cachedWindow(seqno); w != nil {
 		return w, nil
 	}
-	wait, cancel := context.WithTimeout(a.ctx, a.timeout)
-	defer cancel()
+	wait, timer := silence.WithTimeout(a.ctx, a.timeout)
+	defer timer.Stop()
 	f, ok := a.findFile(seqno)
 	if !ok {
 		if err := a.refresh(wait); err != nil {
@@ -137,15 +141,10 @@ func (a *Archive) findWindow(seqno ledger.Seqno) (*window, error) {
 	if w := a.cachedWindow(seqno); w != nil { // another reader fetched it meanwhile
 		return w, nil
 	}
-	w, err := a.fetchWindow(wait, f, seqno)
-	if err == nil && len(w.data) <= nextWindow {
-		a.cacheWindow(w)
-	}
-	return w, err
+	return a.fetchWindow(f, seqno)
 }
 
-func (a *Archive) fetchWindow(wait context.Context, f file, seqno ledger.Seqno) (_ *window,
-	err error) {
+func (a *Archive) fetchWindow(f file, seqno ledger.Seqno) (_ *window, err error) {
 	fetch := func(offset, length int64) ([]byte, error) { return a.fetchRange(f, offset, length) }
 	known, size := a.planWindow(seqno)
 	if !known.Has(seqno) {
@@ -160,16 +159,48 @@ func (a *Archive) fetchWindow(wait context.Context, f file, seqno ledger.Seqno) 
 		return nil, fmt.Errorf("%s: entry %d has %d bytes, which is too many for this node's memory",
 			f.name(), seqno, length)
 	}
-	if length > nextWindow {
-		select {
-		case a.largeRead <- struct{}{}:
-			defer func() { <-a.largeRead }()
-		case <-wait.Done():
-			return nil, errTimeout
+	return a.fetchOnce(seqno, w, func() ([]byte, error) {
+		if length > nextWindow {
+			select {
+			case a.largeRead <- struct{}{}:
+				defer func() { <-a.largeRead }()
+			case <-time.After(a.timeout):
+				return nil, errTimeout
+			}
+		}
+		return fetch(offset, length)
+	})
+}
+
+// transfer is a window whose data is on its way. Its data and err are set when done is closed.
+type transfer struct {
+	*window
+	err  error
+	done chan struct{}
+}
+
+// fetchOnce fills a window and caches it, unless one with that entry is on its way already.
+func (a *Archive) fetchOnce(seqno ledger.Seqno, w *window,
+	fetch func() ([]byte, error)) (*window, error) {
+	a.mu.Lock()
+	for t := range a.mu.transfers {
+		if t.held.Has(seqno) {
+			a.mu.Unlock()
+			<-t.done
+			return t.window, t.err
 		}
 	}
-	w.data, err = fetch(offset, length)
-	return w, err
+	t := &transfer{window: w, done: make(chan struct{})}
+	defer close(t.done)
+	a.mu.transfers[t] = true
+	a.mu.Unlock()
+	if w.data, t.err = fetch(); t.err == nil && len(w.data) <= nextWindow {
+		a.cacheWindow(w)
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	delete(a.mu.transfers, t)
+	return w, t.err
 }
 
 // planWindow returns positions that may spare a request, and how much to fetch from an entry on.

@@ -12,12 +12,14 @@ import (
 	"net"
 	"net/http"
 	"time"
+
+	"concordat/ledger/base/retry"
+	"concordat/ledger/base/silence"
 )
 
 const (
-	// requestTimeout bounds a request, with a second more for each minBytesPerSecond.
-	requestTimeout    = 10 * time.Second
-	minBytesPerSecond = 1 << 20
+	// requestTimeout ends a request that makes no progress.
+	requestTimeout = 10 * time.Second
 	// pauseDelay is how long requests fail at once after a timeout. Those that waited for their
 	// turn meanwhile would each wait for a timeout of their own.
 	pauseDelay     = time.Second
@@ -38,7 +40,8 @@ func newTransport() *http.Transport {
 	}
 }
 
-// get requests a name in the folder of the ledger, and lets read take the response.
+// get requests a name in the folder of the ledger, and lets read take the response. It ends after
+// timeout without progress.
 func (a *Archive) get(ctx context.Context, timeout time.Duration, name string, header http.Header,
 	read func(*http.Response) error) error {
 	a.mu.Lock()
@@ -47,8 +50,6 @@ func (a *Archive) get(ctx context.Context, timeout time.Duration, name string, h
 	if 0 < pause && pause <= pauseDelay {
 		return errTimeout
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, a.cfg.URL+"/ledger/"+name, nil)
 	if err != nil {
 		return errors.New("it is no URL")
@@ -57,14 +58,14 @@ func (a *Archive) get(ctx context.Context, timeout time.Duration, name string, h
 		request.Header = header
 	}
 	request.Header.Set("Cache-Control", "no-cache") // a proxy's copy keeps no file
-	response, err := a.transport.RoundTrip(request)
+	response, err := (&silence.Transport{Base: a.transport, Timeout: timeout}).RoundTrip(request)
 	if err != nil {
 		err = networkError(err)
 	} else {
 		err = read(response)
 		_ = response.Body.Close() // only read
 	}
-	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	if errors.Is(err, errTimeout) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		a.mu.pausedUntil = a.cfg.Now().Add(pauseDelay)
@@ -79,6 +80,9 @@ func statusError(r *http.Response) error {
 
 // networkError returns as much of an error as the log may have.
 func networkError(err error) error {
+	if errors.As(err, new(*silence.Error)) {
+		return errTimeout
+	}
 	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return op
 	}
@@ -91,8 +95,7 @@ func networkError(err error) error {
 // streamRange requests a part of a file. read must take no more than length bytes.
 func (a *Archive) streamRange(f file, offset, length int64, read func(io.Reader) error) error {
 	part := fmt.Sprintf("%d-%d", offset, offset+length-1)
-	timeout := a.timeout + time.Duration(length/minBytesPerSecond)*time.Second
-	err := a.get(a.ctx, timeout, f.name().String(), http.Header{"Range": {"bytes=" + part}},
+	err := a.get(a.ctx, a.timeout, f.name().String(), http.Header{"Range": {"bytes=" + part}},
 		func(r *http.Response) error {
 			switch {
 			case r.StatusCode != http.StatusPartialContent:
@@ -108,12 +111,29 @@ func (a *Archive) streamRange(f file, offset, length int64, read func(io.Reader)
 	return nil
 }
 
+// minResumeBytes is how much a request must have brought for another one to go on after it.
+const minResumeBytes = 16 << 10
+
+// fetchRange fetches a part of a file, and goes on where a connection broke.
 func (a *Archive) fetchRange(f file, offset, length int64) (b []byte, err error) {
-	err = a.streamRange(f, offset, length, func(body io.Reader) error {
-		b = make([]byte, length)
-		return readFull(body, b)
-	})
-	return b, err
+	for have := int64(0); ; {
+		var n int
+		err = a.streamRange(f, offset+have, length-have, func(body io.Reader) (err error) {
+			if b == nil {
+				b = make([]byte, length)
+			}
+			if n, err = io.ReadFull(body, b[have:]); err != nil {
+				return networkError(err)
+			}
+			return nil
+		})
+		if have += int64(n); err == nil || n < minResumeBytes {
+			return b, err
+		}
+		if errors.Is(err, errTimeout) {
+			_ = retry.Sleep(a.ctx, pauseDelay) // the next request checks the context
+		}
+	}
 }
 
 func readFull(body io.Reader, b []byte) error {

@@ -12,13 +12,14 @@ import (
 	"time"
 
 	"concordat/governance/tables"
+	"concordat/ledger/base/silence"
 	"concordat/ledger/keys"
 	"concordat/node/recovery/lineage"
 	"concordat/node/recovery/probe"
 )
 
-// pollTimeout is how long to wait for an answer. A machine that is off may not even refuse the
-// connection.
+// pollTimeout is how long to wait for each step of a probe: the connection, the handshake and the
+// answer. A machine that is off may not even refuse the connection.
 const pollTimeout = 2 * time.Second
 
 // response is an answer with the certificates of its TLS connection, nil if it had none.
@@ -29,12 +30,12 @@ type response struct {
 
 // pollNodes asks all addresses at the same time, and returns the answers in their order.
 func pollNodes(ctx context.Context, addresses []string) []*response {
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
-	defer cancel()
 	responses := make([]*response, len(addresses))
 	var all sync.WaitGroup
 	for i, address := range addresses {
 		all.Go(func() {
+			ctx, timer := silence.WithTimeout(ctx, pollTimeout)
+			defer timer.Stop()
 			if r, err := probeNode(ctx, address); err == nil {
 				responses[i] = r
 			}

@@ -94,18 +94,21 @@ type View struct {
 type Timers struct {
 	boot, noQuorum, primary, busy, progress time.Time
 	// gains counts the seats, approvals and fetched pieces at the last decision.
-	gains int
+	gains   int
+	fetched int // the pieces among them
 }
 
 // Advance sets v.Elapsed. It must be called before each decision.
 func (t *Timers) Advance(now time.Time, v *View) {
 	if t.boot.IsZero() {
-		*t = Timers{now, now, now, now, now, 0}
+		*t = Timers{now, now, now, now, now, 0, 0}
 	}
 	if v.Self.Phase != Waiting || !v.canGatherQuorum() {
 		t.noQuorum = now
 	}
-	if v.Self.Service == "" || v.hasPrimary() {
+	// A download can fill a thin link, so that no probe gets through.
+	isOnlyFetching := len(v.Seen) == 0 && v.Self.Fetched > t.fetched
+	if t.fetched = v.Self.Fetched; v.Self.Service == "" || v.hasPrimary() || isOnlyFetching {
 		t.primary = now
 	}
 	if v.find(v.isBusy) != nil {

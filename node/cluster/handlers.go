@@ -61,8 +61,9 @@ func (s peerServer) handleDescriptor(_ context.Context, _ *channel.Remote, _ pee
 	return writeResponse(w, d.Marshal(), nil)
 }
 
-// pieceBytes is the size of the pieces in which the ledger is read and sent.
-const pieceBytes = 1 << 20
+// pieceBytes is the size of the pieces in which the ledger and snapshots are read and sent. A bad
+// link carries one in five seconds, and a broken connection loses less than one.
+const pieceBytes = 256 << 10
 
 func (s peerServer) handleEntries(ctx context.Context, _ *channel.Remote, _ peer.Level, req []byte,
 	w peer.ResponseWriter) error {
@@ -136,9 +137,6 @@ func (s peerServer) handleSnapshotList(_ context.Context, _ *channel.Remote, _ p
 	return writeResponse(w, text, err)
 }
 
-// filePieceBytes is the size of the pieces of a snapshot. A broken connection loses less than one.
-const filePieceBytes = 256 << 10
-
 func (s peerServer) handleSnapshot(ctx context.Context, _ *channel.Remote, _ peer.Level, req []byte,
 	w peer.ResponseWriter) error {
 	const maxName = 256
@@ -152,7 +150,7 @@ func (s peerServer) handleSnapshot(ctx context.Context, _ *channel.Remote, _ pee
 	}
 	defer file.Close()
 	size := uint64(file.Size)
-	buffer := make([]byte, min(filePieceBytes, size))
+	buffer := make([]byte, min(pieceBytes, size))
 	for offset < size && ctx.Err() == nil {
 		piece := buffer[:min(uint64(len(buffer)), size-offset)]
 		if _, err := file.ReadAt(piece, int64(offset)); err != nil {

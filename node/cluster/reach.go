@@ -18,8 +18,9 @@ import (
 )
 
 const (
-	// joinerProbeTimeout bounds the dials of both directions together.
-	joinerProbeTimeout = 8 * time.Second
+	// joinerProbeTimeout bounds the dials of both directions together. Between sites, each may take
+	// four seconds.
+	joinerProbeTimeout = 20 * time.Second
 	// joinDialTimeout is how long a request to join waits for them. A later one gets the result.
 	joinDialTimeout = 3 * time.Second
 )

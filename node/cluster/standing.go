@@ -73,8 +73,8 @@ func (c *Cluster) Seen() preview.Nodes {
 const (
 	// maxLag is how many entries the node may lack. It gets so many in about a second.
 	maxLag = 20_000
-	// maxSilence is how old its last report may be. Reports come every half second, or every two
-	// and a half seconds while one of the receivers does not answer.
+	// maxSilence is how old its last report may be. Each one follows the response to the one
+	// before within a second.
 	maxSilence = 5 * time.Second
 )
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/silence"
 	"concordat/ledger/chunk"
 	"concordat/node/archive"
 )
@@ -42,7 +43,7 @@ type RemoteSource struct {
 	preferred atomic.Int64 // the peer that responded last
 }
 
-// peerTimeout bounds one request to a peer.
+// peerTimeout ends a request to a peer that is silent.
 const peerTimeout = 10 * time.Second
 
 // isMissingLocally reports whether another node may have an entry that this one lacks.
@@ -151,11 +152,12 @@ var errWrongEntries = errors.New("it sent other entries than it was asked for")
 
 func (r *RemoteSource) fetchFromPeer(peer int, first, last ledger.Seqno, targetBytes int) ([]byte,
 	ledger.Seqno, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), peerTimeout)
-	defer cancel()
+	ctx, timer := silence.WithTimeout(context.Background(), peerTimeout)
+	defer timer.Stop()
 	var raw []byte
 	next := first
 	err := r.Fetch(ctx, peer, first, last, targetBytes, func(piece []byte) error {
+		timer.Progress()
 		n, err := chunk.CountEntries(piece)
 		if err != nil || len(raw) >= targetBytes || n > last+1-next {
 			return errWrongEntries
@@ -163,8 +165,11 @@ func (r *RemoteSource) fetchFromPeer(peer int, first, last ledger.Seqno, targetB
 		raw, next = append(raw, piece...), next+n
 		return nil
 	})
-	if err == nil && next == first {
+	switch {
+	case err == nil && next == first:
 		err = errWrongEntries
+	case next > first && !errors.Is(err, errWrongEntries):
+		err = nil // if the transfer broke, the caller's next request goes on there
 	}
 	return raw, next - 1, err
 }

@@ -8,8 +8,10 @@ import (
 	"fmt"
 	"io"
 	"testing"
+	"testing/synctest"
 
 	"concordat/ledger"
+	"concordat/ledger/base/retry"
 	"concordat/ledger/chunk"
 	"concordat/tests/fixture"
 )
@@ -163,4 +165,22 @@ func TestRotatePeer(t *testing.T) {
 		t.Fatal(err)
 	}
 	fixture.DeepEqual(t, w.requested, []int{0, 0, 1}, "asked")
+}
+
+// The peer needs much longer than peerTimeout for five entries, and then falls silent.
+func TestASlowPeersEntriesAreKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &RemoteSource{PeerCount: func() int { return 1 }}
+		r.Fetch = func(ctx context.Context, _ int, first, _ ledger.Seqno, _ int,
+			f func([]byte) error) error {
+			for s := first; s < first+5 && retry.Sleep(ctx, peerTimeout*9/10) == nil; s++ {
+				fixture.Check(t, f(entry(s)))
+			}
+			<-ctx.Done()
+			return ctx.Err()
+		}
+		_, to, err := r.FetchRun(1, 100, 1<<20)
+		fixture.Check(t, err)
+		fixture.Equal(t, to, 5)
+	})
 }

@@ -14,8 +14,9 @@ import (
 	"concordat/node/http/frontend"
 )
 
-// probeTimeout bounds a round of probes of the other nodes.
-const probeTimeout = 2 * time.Second
+// probeTimeout bounds a round of probes of the other nodes. A new connection between sites may take
+// four seconds.
+const probeTimeout = 5 * time.Second
 
 // runPrimaryRound does one round of the primary's work. On every node it also frees what is left
 // over.

@@ -7,7 +7,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -27,10 +26,8 @@ const (
 	maxFetchBackoff = time.Minute
 	// lostFileTimeout is how long a node that finds a file nowhere still counts as fetching it.
 	lostFileTimeout = 2 * time.Minute
-	// fetchIdleTimeout ends a transfer from another node that sends nothing for that long.
-	fetchIdleTimeout = 20 * time.Second
-	// copyBufferSize is the size of the pieces in which a file is read.
-	copyBufferSize = 1 << 20
+	// copyBufferSize is the size of the pieces in which a file is read and sent.
+	copyBufferSize = 256 << 10
 )
 
 // reconcileFiles removes the files that the ledger dropped, and fetches those that it names. It
@@ -62,6 +59,7 @@ func (s *Store) reconcileFiles(ctx context.Context) error {
 	for n, size := range want {
 		s.ensureCopy(ctx, n, size)
 	}
+	s.dropDownloads(func(n sealed.Name) bool { return want[n] == 0 || s.files.hasVerifiedCopy(n) })
 	return err
 }
 
@@ -125,18 +123,19 @@ func (s *Store) obtainCopy(ctx context.Context, n sealed.Name, size int64) error
 	}
 	s.files.invalidateCopy(n)
 	errs := []error{err}
-	var sources []func(io.Writer) error
+	var sources []func() error
 	for _, dir := range s.cfg.ReadOnly {
-		sources = append(sources,
-			func(to io.Writer) error { return streamFile(ctx, filepath.Join(dir, n.String()), to) })
-	}
-	for _, node := range s.cfg.Nodes.FileSources() {
-		sources = append(sources, func(to io.Writer) error {
-			return s.fetchFromNode(ctx, node, n, to)
+		sources = append(sources, func() error {
+			return s.storeCopy(n, size, func(to io.Writer) error {
+				return streamFile(ctx, filepath.Join(dir, n.String()), 0, to)
+			})
 		})
 	}
+	for _, node := range s.cfg.Nodes.FileSources() {
+		sources = append(sources, func() error { return s.fetchFromNode(ctx, node, n, size) })
+	}
 	for _, source := range sources {
-		err := s.storeCopy(n, size, source)
+		err := source()
 		if err == nil {
 			s.cfg.Log.Info("fetched the file of a model", "file", n.String(),
 				"was_damaged", !errors.Is(errs[0], fs.ErrNotExist))
@@ -155,7 +154,7 @@ func (s *Store) verifyLocalCopy(ctx context.Context, n sealed.Name) (fs.FileInfo
 		return nil, err
 	}
 	return info, copyVerified(n, info.Size(), io.Discard,
-		func(to io.Writer) error { return streamFile(ctx, s.files.filePath(n), to) })
+		func(to io.Writer) error { return streamFile(ctx, s.files.filePath(n), 0, to) })
 }
 
 // storeCopy stores what a source writes, if it is that file.
@@ -193,8 +192,8 @@ type writerFunc func([]byte) (int, error)
 // Write implements io.Writer.
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
-// streamFile writes a file piece by piece, until ctx ends.
-func streamFile(ctx context.Context, path string, to io.Writer) error {
+// streamFile writes a file from an offset on, piece by piece, until ctx ends.
+func streamFile(ctx context.Context, path string, offset int64, to io.Writer) error {
 	f, err := chunk.OS.Open(path)
 	if err != nil {
 		return err
@@ -205,51 +204,15 @@ func streamFile(ctx context.Context, path string, to io.Writer) error {
 			return 0, ctx.Err()
 		}
 		return to.Write(p)
-	}), io.NewSectionReader(f, 0, sealed.FileSize(sealed.MaxSize)), make([]byte, copyBufferSize))
+	}), io.NewSectionReader(f, offset, sealed.FileSize(sealed.MaxSize)),
+		make([]byte, copyBufferSize))
 	return err
-}
-
-// fetchFromNode fetches a file, and gives up after fetchIdleTimeout without data.
-func (s *Store) fetchFromNode(ctx context.Context, node string, n sealed.Name, to io.Writer) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	idleTimer := time.AfterFunc(fetchIdleTimeout, cancel)
-	defer idleTimer.Stop()
-	err := s.cfg.Nodes.FetchModel(ctx, node, n.String(), writerFunc(func(p []byte) (int, error) {
-		idleTimer.Stop()
-		defer idleTimer.Reset(fetchIdleTimeout)
-		return to.Write(p)
-	}))
-	if err != nil {
-		return fmt.Errorf("node %.8s: %w", node, err)
-	}
-	return nil
 }
 
 // HasFile reports whether this node has a good copy of a file.
 func (s *Store) HasFile(name string) bool {
 	n, ok := sealed.ParseName(name)
 	return ok && s.files.hasVerifiedCopy(n)
-}
-
-var errNoCopy = errors.New("it has no good copy of that file")
-
-// SendFile writes a file for another node. It has the file checked again if it turns out damaged.
-func (s *Store) SendFile(ctx context.Context, name string, to io.Writer) error {
-	n, _ := sealed.ParseName(name)
-	c, _ := s.files.copyState(n)
-	if c.info == nil || !s.HasFile(name) {
-		return errNoCopy
-	}
-	err := copyVerified(n, c.info.Size(), to,
-		func(to io.Writer) error { return streamFile(ctx, s.files.filePath(n), to) })
-	if errors.Is(err, sealed.ErrDamaged) {
-		s.invalidateCopy(n)
-	}
-	if err != nil {
-		return errNoCopy
-	}
-	return nil
 }
 
 func (s *Store) invalidateCopy(n sealed.Name) {

@@ -16,6 +16,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/kv"
+	"concordat/ledger/sealed"
 	"concordat/node/http/frontend"
 )
 
@@ -51,8 +52,8 @@ type Limits struct {
 type Nodes interface {
 	// FileSources returns the ids of the other nodes that may have files, also of retired ones.
 	FileSources() []string
-	// FetchModel writes the file that a node has under that name.
-	FetchModel(ctx context.Context, node, name string, to io.Writer) error
+	// FetchModel writes what the Store.SendFile of a node writes for a request.
+	FetchModel(ctx context.Context, node, request string, to io.Writer) error
 	// HasModel reports whether a node, which may be this one, has a file whole on its disk.
 	// An error means that the node did not respond.
 	HasModel(ctx context.Context, node, name string) (bool, error)
@@ -68,6 +69,8 @@ type Store struct {
 	loaded  modelCache // the models in memory
 	uploads uploadSet  // those that are under way, on the primary
 	slots   fairQueue  // of the inferences and loads
+	// downloads are the unfinished ones from other nodes. The reconciler owns them.
+	downloads map[sealed.Name]*download
 	// wakeReconciler and wakePrimary wake the two goroutines of Serve.
 	wakeReconciler, wakePrimary wakeSignal
 	// hasPrivateState is true once the state has its private part, which it lacks during a
@@ -86,6 +89,7 @@ type Store struct {
 func New(cfg Config) *Store {
 	s := &Store{
 		cfg: cfg, wakeReconciler: make(wakeSignal, 1), wakePrimary: make(wakeSignal, 1),
+		downloads: map[sealed.Name]*download{},
 	}
 	s.slots.init(cfg.Limits.MaxConcurrent)
 	s.files.init(&s.cfg)
@@ -120,6 +124,7 @@ func (s *Store) Serve(ctx context.Context) {
 	s.cancel()
 	s.mu.Unlock()
 	s.goroutines.Wait()
+	s.dropDownloads(func(sealed.Name) bool { return true })
 	s.uploads.dropMatching(func(*pendingUpload) bool { return true })
 }
 

@@ -9,6 +9,7 @@ import (
 	"concordat/consensus/channel"
 	"concordat/governance/tables"
 	"concordat/ledger/base/retry"
+	"concordat/ledger/base/silence"
 	"concordat/node/attest"
 	"concordat/node/cluster/peer"
 )
@@ -33,8 +34,8 @@ const (
 
 var errOrigin = errors.New("no node with the code of this one vouches for how this recovery began")
 
-// originRetryDelay is the delay before a joining node asks all others again. originTimeout is the
-// time for asking them all.
+// originRetryDelay is the delay before a joining node asks all others again. originTimeout is how
+// long one of them may be silent.
 const (
 	originRetryDelay = time.Second
 	originTimeout    = 5 * time.Second
@@ -61,13 +62,12 @@ func (r *Recovery) IsOriginAccepted() bool { return r.origin.Load() == originAcc
 // ProbeOrigin asks the other nodes which code began the recovery. It returns false if none knows
 // yet.
 func (r *Recovery) ProbeOrigin(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, originTimeout)
-	defer cancel()
 	for _, a := range r.Cluster.Peers() {
 		if !r.runsThisCode(a.NodeID) {
 			continue
 		}
-		err := r.Cluster.Call(ctx, a, peer.KindOrigin, []byte(r.Gov.ServiceKey.ID()),
+		call, timer := silence.WithTimeout(ctx, originTimeout)
+		err := r.Cluster.Call(call, a, peer.KindOrigin, []byte(r.Gov.ServiceKey.ID()),
 			func(response []byte) error {
 				if len(response) == 1 {
 					r.setOrigin(response[0] == 1)
@@ -76,6 +76,7 @@ func (r *Recovery) ProbeOrigin(ctx context.Context) bool {
 				}
 				return nil
 			})
+		timer.Stop()
 		if err == nil && r.origin.Load() != originUnknown {
 			return true
 		}

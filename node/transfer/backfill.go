@@ -35,8 +35,8 @@ const (
 	// cooldownFactor is how many times as long as failed attempts worked the next one waits, at
 	// least. It fetches the same entries again.
 	cooldownFactor = 4
-	// entriesPerLogLine is how many entries pass between two lines of the log.
-	entriesPerLogLine = 1 << 20
+	// progressLogInterval is the time between two lines of the log.
+	progressLogInterval = 10 * time.Second
 )
 
 // Backfill completes the ledger files of a node that started from a snapshot. It fetches the
@@ -75,6 +75,7 @@ type Backfill struct {
 
 	suspects suspectSet
 	warned   map[string]time.Time // when the log last had a warning
+	loggedAt time.Time            // when it last had the progress
 	idle     time.Duration        // how long the attempts only waited, since the last backoff
 	resume   bool                 // the last attempt failed for a reason other than wrong entries
 }
@@ -94,7 +95,7 @@ const maxPeerMismatches = 3
 // ledger, even if they fit each other. When nothing is left to try, it begins again, because a file
 // may have been replaced.
 func (c Backfill) Run(ctx context.Context) error {
-	c.suspects, c.warned = newSuspectSet(c.Dir), map[string]time.Time{}
+	c.suspects, c.warned, c.loggedAt = newSuspectSet(c.Dir), map[string]time.Time{}, time.Now()
 	backoff, began := retry.Backoff{Min: minBackoff, Max: unavailableTimeout}, time.Now()
 	for mismatches := 0; ; {
 		err := c.tryOnce(ctx)
@@ -361,7 +362,8 @@ func (b *backfillAttempt) verifyEntry(it chunk.Item) error {
 	if _, err := b.check.VerifyNext(it.Raw); err != nil {
 		return err
 	}
-	if it.Seqno%entriesPerLogLine == 0 {
+	if time.Since(b.loggedAt) >= progressLogInterval {
+		b.loggedAt = time.Now()
 		b.Log.Info("fetching the ledger before the snapshot", "seqno", it.Seqno,
 			"of", b.To.Last.Seqno)
 	}

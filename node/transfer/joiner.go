@@ -122,9 +122,13 @@ func (j *Joiner) buildJoinConfig(ctx context.Context) (c join.Config, err error)
 }
 
 func (j *Joiner) prefetchLedger(ctx context.Context) {
+	reports := &reporter{cluster: j.Cluster, wake: map[peer.Address]chan struct{}{}}
+	defer reports.running.Wait()
 	p := &catchup.Prefetch{
 		Dir: j.Dir, Source: &j.source, Snapshots: j.newChooser(), Log: j.Log,
-		Report: j.source.reportProgress,
+		Report: func(ctx context.Context, held ledger.Seqno) {
+			reports.report(ctx, j.source.known, held)
+		},
 	}
 	p.Run(ctx)
 }

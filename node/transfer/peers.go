@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/silence"
 	"concordat/ledger/chunk"
 	"concordat/ledger/prefix"
 	"concordat/ledger/snapshot"
@@ -52,6 +53,21 @@ func (o *PeerSource) countPieces(f func([]byte) error) func([]byte) error {
 		}
 		return err
 	}
+}
+
+// silenceTimeout ends a call during which no bytes arrive.
+const silenceTimeout = 20 * time.Second
+
+// call is Cluster.Call, and ends when the other node falls silent.
+func (o *PeerSource) call(ctx context.Context, a peer.Address, k peer.Kind, request []byte,
+	f func([]byte) error) error {
+	ctx, timer := silence.WithTimeout(ctx, silenceTimeout)
+	defer timer.Stop()
+	return o.Call(ctx, a, k, request, func(piece []byte) error {
+		timer.Progress()
+		defer timer.Progress()
+		return f(piece)
+	})
 }
 
 // nextPeer returns the node to ask next. When all were asked, it looks for more nodes.
@@ -111,23 +127,6 @@ func (o *PeerSource) callNext(ctx context.Context, f func(a peer.Address) error)
 	return nil
 }
 
-// reportTimeout limits the time for one report. The next one comes soon.
-const reportTimeout = 2 * time.Second
-
-// reportProgress tells all nodes how far this one is, because any of them may be the next primary.
-func (o *PeerSource) reportProgress(ctx context.Context, seqno ledger.Seqno) {
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
-	defer cancel()
-	req := binary.LittleEndian.AppendUint64(nil, seqno)
-	var all sync.WaitGroup
-	for _, a := range o.known {
-		all.Go(func() {
-			_ = o.Call(ctx, a, peer.KindProgress, req, func([]byte) error { return nil })
-		})
-	}
-	all.Wait()
-}
-
 // maxDescriptor limits the size of a descriptor. It has some kilobytes after thousands of
 // elections.
 const maxDescriptor = 4 << 20
@@ -136,7 +135,7 @@ const maxDescriptor = 4 << 20
 func (o *PeerSource) Descriptor(ctx context.Context) (d prefix.Descriptor, err error) {
 	err = o.callNext(ctx, func(a peer.Address) error {
 		var text []byte
-		err := o.Call(ctx, a, peer.KindDescriptor, nil, func(piece []byte) error {
+		err := o.call(ctx, a, peer.KindDescriptor, nil, func(piece []byte) error {
 			if text = append(text, piece...); len(text) > maxDescriptor {
 				return prefix.ErrDescriptor
 			}
@@ -165,7 +164,7 @@ func (o *PeerSource) Entries(ctx context.Context, first, last ledger.Seqno,
 	})
 	err := o.callNext(ctx, func(a peer.Address) error {
 		req := binary.LittleEndian.AppendUint64(nil, first)
-		err := o.Call(ctx, a, peer.KindEntries, binary.LittleEndian.AppendUint64(req, last), pass)
+		err := o.call(ctx, a, peer.KindEntries, binary.LittleEndian.AppendUint64(req, last), pass)
 		if err == nil && next <= last {
 			err = fmt.Errorf("its ledger ends at %d", next-1)
 		}
@@ -219,7 +218,7 @@ func (o *PeerSource) fetchEntry(ctx context.Context, at ledger.Seqno,
 	return err
 }
 
-// maxOffers limits the bytes of a response about snapshots, and offersTimeout the wait for it.
+// maxOffers limits the bytes of a response about snapshots, and offersTimeout the silence.
 const (
 	maxOffers     = 64 << 10
 	offersTimeout = 5 * time.Second
@@ -231,8 +230,6 @@ func (o *PeerSource) Offers(ctx context.Context,
 	if err := o.discoverPeers(ctx); err != nil && len(o.known) == 0 {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, offersTimeout)
-	defer cancel()
 	var mu sync.Mutex
 	var all sync.WaitGroup
 	for _, a := range o.known {
@@ -258,6 +255,8 @@ type offersResponse struct {
 
 func (o *PeerSource) fetchOffers(ctx context.Context, a peer.Address,
 	notAfter ledger.Seqno) ([]snapshots.Offer, error) {
+	ctx, timer := silence.WithTimeout(ctx, offersTimeout)
+	defer timer.Stop()
 	var text []byte
 	err := o.Call(ctx, a, peer.KindSnapshots, binary.LittleEndian.AppendUint64(nil, notAfter),
 		func(piece []byte) error {
@@ -288,7 +287,7 @@ func (o *PeerSource) Fetch(ctx context.Context, offer snapshots.Offer, offset in
 	req := append(binary.LittleEndian.AppendUint64(nil, uint64(offset)), offer.Name...)
 	for _, a := range o.known {
 		if a.Address == offer.From {
-			return o.Call(ctx, a, peer.KindSnapshot, req, o.countPieces(f))
+			return o.call(ctx, a, peer.KindSnapshot, req, o.countPieces(f))
 		}
 	}
 	return fmt.Errorf("%s is not known any more", offer.From)

@@ -191,8 +191,9 @@ func DeadFormerNodes(ctx context.Context, former []string, voting map[string]str
 	return list
 }
 
-// dialTimeout bounds the wait for a response of a machine that is gone.
-const dialTimeout = 2 * time.Second
+// dialTimeout bounds the wait for a response of a machine that is gone. TCP repeats a lost first
+// packet after one second and after three.
+const dialTimeout = 4 * time.Second
 
 func isListening(ctx context.Context, address string) bool {
 	d := net.Dialer{Timeout: dialTimeout}

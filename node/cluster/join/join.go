@@ -28,6 +28,7 @@ import (
 	"time"
 
 	"concordat/ledger/base/retry"
+	"concordat/ledger/base/silence"
 	"concordat/ledger/keys"
 )
 
@@ -35,8 +36,9 @@ import (
 const (
 	// MaxResponse bounds a response. A service that was rekeyed ten thousand times sends about a
 	// megabyte of secrets.
-	MaxResponse    = 4 << 20
-	requestTimeout = 10 * time.Second
+	MaxResponse = 4 << 20
+	// silenceTimeout ends a request that makes no progress.
+	silenceTimeout = 10 * time.Second
 )
 
 // Statuses in a response.
@@ -130,13 +132,13 @@ func newJoinClient(c Config) *joinClient {
 }
 
 func newHTTPClient(c *Config) *http.Client {
+	transport := &http.Transport{TLSClientConfig: &tls.Config{
+		// in older versions the server chooses the kind of digest that is signed
+		RootCAs: c.Roots, Certificates: []tls.Certificate{c.Identity},
+		MinVersion: tls.VersionTLS13,
+	}, ForceAttemptHTTP2: true} // if the interface speaks it, as the handshake tells
 	return &http.Client{
-		Timeout: requestTimeout,
-		Transport: &http.Transport{TLSClientConfig: &tls.Config{
-			// in older versions the server chooses the kind of digest that is signed
-			RootCAs: c.Roots, Certificates: []tls.Certificate{c.Identity},
-			MinVersion: tls.VersionTLS13,
-		}, ForceAttemptHTTP2: true}, // if the interface speaks it, as the handshake tells
+		Transport: &silence.Transport{Base: transport, Timeout: silenceTimeout},
 		CheckRedirect: func(*http.Request, []*http.Request) error {
 			return http.ErrUseLastResponse
 		},

@@ -14,23 +14,24 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/silence"
 	"concordat/node/recovery/lineage"
 	"concordat/node/recovery/probe"
 )
 
-// pollTimeout is how long to wait for a response. A machine that is off may not even refuse the
-// connection.
-const pollTimeout = time.Second
+// pollTimeout is how long to wait for each step of a probe: the connection, the handshake and the
+// response. A machine that is off may not even refuse the connection.
+const pollTimeout = 2 * time.Second
 
 // pollNodes probes all nodes at the same time, and returns the responses by address.
 func (v *Vote) pollNodes(ctx context.Context, addresses []string) map[string]Candidate {
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
-	defer cancel()
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	responses := map[string]Candidate{}
 	for _, address := range addresses {
 		wg.Go(func() {
+			ctx, timer := silence.WithTimeout(ctx, pollTimeout)
+			defer timer.Stop()
 			if c, err := v.Probe(ctx, address); err == nil {
 				mu.Lock()
 				responses[address] = v.maskOwnService(c)

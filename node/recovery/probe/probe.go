@@ -13,6 +13,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"time"
+
+	"concordat/ledger/base/silence"
 )
 
 // maxBody bounds a response, in bytes. The largest has the members' data about the service.
@@ -28,13 +31,18 @@ type Response struct {
 	Chain []*x509.Certificate
 }
 
+// maxDuration keeps a stranger who sends slowly from holding up a poll of all nodes. Callers end a
+// probe much sooner, by a timer of package silence, which learns of each step of the request.
+const maxDuration = 15 * time.Second
+
 func newClient() *http.Client {
 	return &http.Client{
-		Transport: &http.Transport{
+		Timeout: maxDuration,
+		Transport: &silence.Transport{Timeout: maxDuration, Base: &http.Transport{
 			DisableKeepAlives: true, ForceAttemptHTTP2: true,
 			// in older versions the server chooses the kind of digest that is signed
 			TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true},
-		},
+		}},
 		CheckRedirect: func(*http.Request, []*http.Request) error {
 			return http.ErrUseLastResponse
 		},

@@ -329,6 +329,10 @@ func TestPrefetch(t *testing.T) {
 			o := newMember(t, 9, 100)
 			j.copyFrom(t, o)
 		},
+		"after an earlier one": func(j *joiner, m *member) { prefetchAll(t, m, j) },
+		"after one of another service": func(j *joiner, m *member) {
+			prefetchAll(t, newMember(t, 9, 50), j)
+		},
 		"beside an earlier one": func(j *joiner, m *member) {
 			j.put(t, "prefetched/ledger_1", "x")
 		},
@@ -337,8 +341,13 @@ func TestPrefetch(t *testing.T) {
 			m := newMember(t, 7, 100)
 			j := joins(t, m)
 			fill(j, m)
+			before := m.Committed().Seqno
 			m.write(t, 100)
+			m.asked = nil
 			reached := prefetchAll(t, m, j)
+			if name == "after an earlier one" {
+				fixture.Equal(t, m.fetched(), reached-before+1, "the new entries, and one to compare")
+			}
 			if reached != m.Committed().Seqno {
 				t.Fatalf("prefetched up to %d of %d", reached, m.Committed().Seqno)
 			}

@@ -31,7 +31,7 @@ type Prefetch struct {
 	Snapshots *snapshots.Chooser
 	Log       *slog.Logger
 	// Report tells the group that this node has the ledger up to a seqno. It is also called without
-	// new entries, to show that the node runs.
+	// new entries, to show that the node runs. It must not block.
 	Report func(ctx context.Context, held ledger.Seqno)
 }
 
@@ -95,27 +95,16 @@ func (f *prefetchState) fetchNewEntries(ctx context.Context) error {
 			f.Log.Info("prefetch", "seqno", reached, "target", d.Last.Seqno,
 				"percent", int(Progress{Seqno: reached, Target: d.Last.Seqno}.Percent()),
 				"entries_per_second", int(float64(reached-first)/seconds),
-				"mb_per_second", int(float64(size)/seconds/1e6))
+				"kb_per_second", int(float64(size)/seconds/1e3))
 			f.Report(ctx, reached)
 		}
 		return nil
 	})
 }
 
-// openFiles begins after the entries that the ledger directory already has of the group's ledger.
-// It sets an earlier prefetch aside.
+// openFiles begins after the entries that the ledger directory already has of the group's ledger,
+// or after those of an earlier prefetch.
 func (f *prefetchState) openFiles(ctx context.Context, end ledger.Seqno) error {
-	waiting := filepath.Join(f.Dir, prefetchDir)
-	if pathExists(waiting) {
-		folder, err := NewQuarantineDir(f.Dir)
-		if err == nil {
-			err = os.Rename(waiting, filepath.Join(folder, prefetchDir))
-		}
-		if err != nil {
-			return err
-		}
-		f.Log.Warn("prefetch: an earlier one is set aside", "folder", folder)
-	}
 	after := ledger.Seqno(0)
 	if f.Snapshots != nil {
 		chooser := *f.Snapshots
@@ -134,8 +123,58 @@ func (f *prefetchState) openFiles(ctx context.Context, end ledger.Seqno) error {
 		f.Log.Info("prefetch: the ledger directory holds this service's ledger",
 			"after", after, "last", reached)
 	}
+	waiting := filepath.Join(f.Dir, prefetchDir)
+	if pathExists(waiting) {
+		if err := f.continueEarlier(ctx, waiting, reached, end); err != nil || f.files != nil {
+			return err
+		}
+		folder, err := NewQuarantineDir(f.Dir)
+		if err == nil {
+			err = os.Rename(waiting, filepath.Join(folder, prefetchDir))
+		}
+		if err != nil {
+			return err
+		}
+		f.Log.Warn("prefetch: an earlier one is set aside", "folder", folder)
+	}
 	f.files, err = chunk.Open(waiting, chunk.Options{First: reached + 1, NoSync: true})
 	return err
+}
+
+// continueEarlier takes over the files of an earlier prefetch, if they continue the group's ledger
+// after a seqno. It returns only errors of other nodes.
+func (f *prefetchState) continueEarlier(ctx context.Context, dir string,
+	after, end ledger.Seqno) error {
+	d, err := chunk.OpenDir(dir)
+	if err != nil || len(d.Damaged()) > 0 || d.First() > after+1 || d.Last() <= after ||
+		d.Last() > end {
+		return nil
+	}
+	if same, err := f.isGroupsEntry(ctx, d, d.Last()); !same {
+		return err
+	}
+	if files, err := chunk.Continue(dir, d.Last(), chunk.Options{NoSync: true}); err == nil {
+		f.files = files
+		f.Log.Info("prefetch: an earlier one goes on", "after", d.Last())
+	}
+	return nil
+}
+
+// isGroupsEntry reports whether an entry of a directory is the same as in the group's ledger.
+func (f *prefetchState) isGroupsEntry(ctx context.Context, d *chunk.Dir,
+	at ledger.Seqno) (same bool, err error) {
+	mine, err := d.ReadEntry(at)
+	if err != nil {
+		return false, nil
+	}
+	err = f.Source.Entries(ctx, at, at, func(theirs []byte) error {
+		same = bytes.Equal(mine, theirs)
+		return nil
+	})
+	if err != nil {
+		return false, fmt.Errorf("comparing the entry %d: %w", at, err)
+	}
+	return same, nil
 }
 
 // findCommonEnd finds the last complete file that is the same as in the group's ledger. It compares
@@ -158,19 +197,8 @@ func (f *prefetchState) findCommonEnd(ctx context.Context,
 	}
 	for probes := 0; len(ends) > 0 && probes < maxProbes; probes++ {
 		last := ends[len(ends)-1]
-		same := false
-		mine, err := d.ReadEntry(last)
-		if err == nil {
-			err = f.Source.Entries(ctx, last, last, func(theirs []byte) error {
-				same = bytes.Equal(mine, theirs)
-				return nil
-			})
-			if err != nil {
-				return 0, fmt.Errorf("comparing the entry %d: %w", last, err)
-			}
-		}
-		if same {
-			return last, nil
+		if same, err := f.isGroupsEntry(ctx, d, last); same || err != nil {
+			return last, err
 		}
 		ends = ends[:len(ends)/2]
 	}

@@ -43,14 +43,20 @@ func newProgressMeter(c *Config) *progressMeter {
 
 func (m *progressMeter) setTarget(s ledger.Seqno) { m.p.Target = s }
 
-// entriesPerClockRead is how many entries are counted between two reads of the clock.
-const entriesPerClockRead = 256
+// entriesPerClockRead is how many entries are counted between two reads of the clock, and
+// bytesPerClockRead how many of their bytes.
+const (
+	entriesPerClockRead = 256
+	bytesPerClockRead   = 256 << 10
+)
 
 func (m *progressMeter) countEntry(s ledger.Seqno, bytes int) {
 	m.p.Seqno = s
 	m.p.Entries++
+	before := m.p.Bytes
 	m.p.Bytes += uint64(bytes)
-	if m.p.Entries%entriesPerClockRead != 0 {
+	if m.p.Entries%entriesPerClockRead != 0 &&
+		before/bytesPerClockRead == m.p.Bytes/bytesPerClockRead {
 		return
 	}
 	if now := m.now(); now.After(m.nextLog) {
@@ -64,7 +70,7 @@ func (m *progressMeter) logProgress(text string) {
 	seconds := max(m.p.Took.Seconds(), 1e-3)
 	m.log.Info(text, "seqno", m.p.Seqno, "target", m.p.Target, "percent", int(m.p.Percent()),
 		"entries_per_second", int(float64(m.p.Entries)/seconds),
-		"mb_per_second", int(float64(m.p.Bytes)/seconds/1e6))
+		"kb_per_second", int(float64(m.p.Bytes)/seconds/1e3))
 	if m.onProgress != nil {
 		m.onProgress(m.p)
 	}
