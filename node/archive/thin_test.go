@@ -58,7 +58,8 @@ func TestALargeEntryCrossesAThinLinkOnce(t *testing.T) {
 		var readers sync.WaitGroup
 		for range maxReads {
 			readers.Go(func() {
-				if raw, _, err := a.ReadRun(1, 1, 1); err != nil || !bytes.Equal(raw, entry(1, size)) {
+				raw, _, err := a.ReadRun(1, 1, 1)
+				if err != nil || !bytes.Equal(raw, entry(1, size)) {
 					t.Errorf("%d bytes: %v", len(raw), err)
 				}
 			})

@@ -12,17 +12,18 @@ import (
 	"concordat/tests/fixture"
 )
 
-// The handshake and the answer together take longer than pollTimeout.
+// The handshakes and the answer together take longer than pollTimeout.
 func TestADistantNodeIsHeard(t *testing.T) {
 	const step = pollTimeout * 11 / 20
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	answer := func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == Path {
 			time.Sleep(step)
 			w.WriteHeader(http.StatusNotFound)
 			return
 		}
 		fmt.Fprint(w, `{"service_status": "Open"}`)
-	}))
+	}
+	server := httptest.NewUnstartedServer(http.HandlerFunc(answer))
 	server.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		time.Sleep(step / 2)
 		return nil, nil
@@ -31,8 +32,8 @@ func TestADistantNodeIsHeard(t *testing.T) {
 	defer server.Close()
 	silent := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
 	defer silent.Close()
-	heard := pollNodes(t.Context(), []string{server.Listener.Addr().String(), silent.Addr().String()})
-	fixture.Equal(t, len(heard), 1, "nodes")
+	addresses := []string{server.Listener.Addr().String(), silent.Addr().String()}
+	fixture.Equal(t, len(pollNodes(t.Context(), addresses)), 1, "nodes")
 }
 
 func TestAJoinerStaysWhileItsDownloadFillsTheLink(t *testing.T) {

@@ -80,7 +80,7 @@ func (s *Store) fetchFromNode(ctx context.Context, node string, n sealed.Name, s
 	return nil
 }
 
-// continueDownload asks a node for the rest of a file, again and again as long as that brings bytes.
+// continueDownload asks a node for the rest of a file, and again while that brings bytes.
 func (s *Store) continueDownload(ctx context.Context, node string, n sealed.Name,
 	d *download) error {
 	for {

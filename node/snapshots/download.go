@@ -44,7 +44,7 @@ func (c *Chooser) fetchAny(ctx context.Context, notAfter ledger.Seqno,
 		switch {
 		case interrupted && lost.progressed:
 			attempts = 0
-		case len(offers) == 0 && err != nil && c.isFetching: // an outage: no node has a ledger either
+		case len(offers) == 0 && err != nil && c.isFetching: // an outage: no ledger comes either
 		case err == nil && !interrupted: // all nodes answered, and have no usable one
 			return nil, cmp.Or(failed, errNotOffered)
 		default:
@@ -69,10 +69,11 @@ func (c *Chooser) fetchFirst(ctx context.Context, offers []Offer,
 			others = append(others, o)
 		}
 	}
+	waits := len(begun) > 0 && !isLastAttempt
 	var lost *interruptedError
 	var lostName string
 	for _, o := range slices.Concat(begun, others) {
-		if lost != nil && o.Name != lostName && (lost.progressed || len(begun) > 0 && !isLastAttempt) {
+		if lost != nil && o.Name != lostName && (lost.progressed || waits) {
 			continue
 		}
 		if choice, err = c.fetchAndStore(ctx, o); err == nil || ctx.Err() != nil {

@@ -124,7 +124,8 @@ func TestASnapshotStaysWhileItIsDownloaded(t *testing.T) {
 		read := func(name string, toEnd bool) {
 			file := fixture.Must(files.Open(name))(t)
 			defer file.Close()
-			fixture.Must(file.ReadAt(make([]byte, 1), map[bool]int64{true: file.Size - 1}[toEnd]))(t)
+			at := map[bool]int64{true: file.Size - 1}[toEnd]
+			fixture.Must(file.ReadAt(make([]byte, 1), at))(t)
 		}
 		for _, entry := range fixture.Must(os.ReadDir(k.Snapshots))(t) {
 			read(entry.Name(), false)

@@ -26,8 +26,9 @@ func newGrowingLedger(t *testing.T) *growingLedger { return &growingLedger{servi
 
 func (l *growingLedger) CanReplicate() bool                      { return !l.backup }
 func (l *growingLedger) Committed() ledger.TxID                  { return l.committed }
-func (l *growingLedger) Last() ledger.TxID                       { return ledger.TxID{Seqno: l.last} }
 func (l *growingLedger) ViewAt(ledger.Seqno) (ledger.View, bool) { return 2, true }
+
+func (l *growingLedger) Last() ledger.TxID { return ledger.TxID{Seqno: l.last} }
 
 func (l *growingLedger) BytesAfter(s ledger.Seqno) int64 { return int64(l.last-s) * l.txBytes }
 
@@ -52,7 +53,9 @@ func (l *growingLedger) scheduler() *Scheduler {
 func TestTheGrowthOfALedger(t *testing.T) {
 	dir, w := writeChunks(t)
 	defer w.Close()
-	size := func(name string) int64 { return fixture.Must(os.Stat(filepath.Join(dir, name)))(t).Size() }
+	size := func(name string) int64 {
+		return fixture.Must(os.Stat(filepath.Join(dir, name)))(t).Size()
+	}
 	fixture.Equal(t, w.BytesAfter(8), size("ledger_9"))
 	fixture.Equal(t, w.BytesAfter(0), size("ledger_1-8.committed")+size("ledger_9"))
 	fixture.Equal(t, w.BytesAfter(20), 0)

@@ -32,7 +32,7 @@ type Scheduler struct {
 	Submit func(*kv.Tx) (ledger.TxID, error)
 	// HasCapacity reports whether this node has free space and time for another snapshot.
 	HasCapacity func() bool
-	// ByGrowth makes snapshots due as the ledger grows. Timer does so by time, if it has an interval.
+	// ByGrowth makes snapshots due as the ledger grows. Timer does so by time, if it is set.
 	ByGrowth bool
 	Timer    IntervalTimer
 	// WriteCopy is Maker.WriteCopy.
@@ -43,7 +43,7 @@ type Scheduler struct {
 	Log        *slog.Logger
 
 	lastRequest   ledger.Seqno // of RequestIfDue, its owner
-	lastAttempted ledger.Seqno // the newest snapshot that CopyNewest, its owner, copied or failed to
+	lastAttempted ledger.Seqno // the newest snapshot that CopyNewest, its owner, has tried
 }
 
 // newestEvidence returns the newest evidence in the ledger and its seqno, zeros for none.

@@ -29,7 +29,8 @@ func (c callFunc) Call(ctx context.Context, a peer.Address, _ peer.Kind, request
 func TestATransferEndsOnlyOnSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const pieces = 1000
-		cluster := callFunc(func(ctx context.Context, _ string, _ []byte, f func([]byte) error) error {
+		cluster := callFunc(func(ctx context.Context, _ string, _ []byte,
+			f func([]byte) error) error {
 			for range pieces {
 				if retry.Sleep(ctx, silenceTimeout-time.Second) == nil {
 					fixture.Check(t, f([]byte{1}))
@@ -55,13 +56,15 @@ func TestReportsReachAFarNodeBesideASilentOne(t *testing.T) {
 		var held ledger.Seqno
 		var heard time.Time
 		delay := 4 * time.Second
-		cluster := callFunc(func(ctx context.Context, to string, req []byte, _ func([]byte) error) error {
+		cluster := callFunc(func(ctx context.Context, to string, req []byte,
+			_ func([]byte) error) error {
 			if to == "off" {
 				<-ctx.Done()
 			} else if retry.Sleep(ctx, delay) == nil {
 				mu.Lock()
 				defer mu.Unlock()
-				held, heard, delay = binary.LittleEndian.Uint64(req), time.Now(), 300*time.Millisecond
+				held, heard = binary.LittleEndian.Uint64(req), time.Now()
+				delay = 300 * time.Millisecond
 			}
 			return ctx.Err()
 		})
