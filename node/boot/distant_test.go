@@ -12,12 +12,11 @@ import (
 	"concordat/tests/fixture"
 )
 
-// The handshakes and the answer together take longer than pollTimeout.
+// The handshakes and the answers together take longer than pollTimeout.
 func TestADistantNodeIsHeard(t *testing.T) {
-	const step = pollTimeout * 11 / 20
+	const step = pollTimeout * 3 / 10
 	answer := func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == Path {
-			time.Sleep(step)
+		if time.Sleep(step); r.URL.Path == Path {
 			w.WriteHeader(http.StatusNotFound)
 			return
 		}
@@ -25,7 +24,7 @@ func TestADistantNodeIsHeard(t *testing.T) {
 	}
 	server := httptest.NewUnstartedServer(http.HandlerFunc(answer))
 	server.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		time.Sleep(step / 2)
+		time.Sleep(step)
 		return nil, nil
 	}}
 	server.StartTLS()
