@@ -39,9 +39,10 @@ type lateJoin struct {
 	member *client.Member
 	at     *founding.Addresses
 
-	// isInterrupted: the last audit ended early for no fault in the ledger.
-	isInterrupted bool
-	// deadline is when join stops waiting. It moves on while an interrupted audit advances.
+	// isAuditOver: the last audit of this run left no copy that a later run could go on with.
+	isAuditOver bool
+	wasWhole    bool // an audit has reached the end of the ledger
+	// deadline is when join stops waiting. It moves on while the audit advances.
 	deadline time.Time
 }
 
@@ -97,7 +98,7 @@ func (a app) runJoinURL(ctx context.Context, f *joinFlags, files credential.Read
 		return err
 	}
 	err = j.poll(ctx)
-	if err != nil && j.isInterrupted {
+	if err != nil && !j.isAuditOver {
 		return err // the next run goes on with the copy
 	}
 	defer j.discard()
@@ -185,11 +186,13 @@ func (j *lateJoin) auditNode(ctx context.Context, address string) error {
 	}
 	before := j.progress.Head.Seqno
 	err = j.run(ctx, node)
-	isCut := ctx.Err() != nil || errors.As(err, new(*follow.Fault)) && !errors.Is(err, follow.ErrRefused)
-	j.isInterrupted = err != nil && isCut && j.progress.Head.Seqno > 0
-	if j.progress.Head.Seqno > before && (j.isInterrupted || before == 0) {
+	isCut := ctx.Err() != nil || errors.As(err, new(*follow.Fault))
+	j.isAuditOver = !isCut || errors.Is(err, follow.ErrRefused) || j.progress.Head.IsZero()
+	// Once the copy is whole, new transactions are no reason to wait longer for the admission.
+	if j.progress.Head.Seqno > before && (isCut || !j.wasWhole) {
 		j.deadline = time.Now().Add(joinTimeout)
 	}
+	j.wasWhole = j.wasWhole || err == nil
 	if errors.As(err, new(*follow.Fault)) {
 		return waitUnlessRefused(err)
 	}
