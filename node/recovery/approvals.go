@@ -14,6 +14,7 @@ import (
 	"concordat/governance/approval"
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/silence"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/ledger/witness"
@@ -193,8 +194,8 @@ func (r *Recovery) ApprovalStatus(ctx context.Context) (*witness.ApprovalStatus,
 	if !r.InProgress() {
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
+	ctx, timer := silence.WithTimeout(ctx, statusTimeout)
+	defer timer.Stop()
 	if r.origin.Load() == originAccepted && !r.Ledger().CanReplicate() {
 		if status, err := r.fetchStatus(ctx); err == nil {
 			return status, nil
