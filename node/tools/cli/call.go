@@ -20,12 +20,13 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/commitwait"
 )
 
 // sandboxFolder has the certificates of the service that `concordat dev` runs here.
 const sandboxFolder = "workspace/sandbox_common"
 
-// receiptTimeout is how long a call waits for the receipt of a committed transaction.
+// receiptTimeout is how long a call waits for a commit without progress, and then for the receipt.
 const receiptTimeout = 30 * time.Second
 
 type callFlags struct {
@@ -270,7 +271,8 @@ func (f *callFlags) saveReceipt(ctx context.Context, stderr io.Writer, c *client
 	if id.IsZero() {
 		return fmt.Errorf("the answer names no transaction, so it has no receipt")
 	}
-	if err := cmdutil.WaitCommitted(ctx, stderr, c, id); err != nil {
+	err := commitwait.Wait(ctx, c, id, receiptTimeout, cmdutil.WaitPrinter(stderr))
+	if err != nil {
 		return cmdutil.NotReady(err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, receiptTimeout)

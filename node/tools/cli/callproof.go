@@ -12,6 +12,7 @@ import (
 	"concordat/ledger/proof"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/commitwait"
 )
 
 // sendForProof is send. With --receipt it asks again for a read or a refusal that the endpoint can
@@ -43,7 +44,8 @@ func (f *callFlags) saveProof(ctx context.Context, stderr io.Writer, c *client.C
 	case answer.UnprovenStatus:
 		return fmt.Errorf("%w: status %d is never proven", client.ErrUnproven, response.Status)
 	}
-	if err := cmdutil.WaitCommitted(ctx, stderr, c, response.TxID()); err != nil {
+	err := commitwait.Wait(ctx, c, response.TxID(), receiptTimeout, cmdutil.WaitPrinter(stderr))
+	if err != nil {
 		return cmdutil.NotReady(err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, receiptTimeout)

@@ -225,7 +225,9 @@ func registerStatement(ctx context.Context, c *client.Client, header http.Header
 		return id, nil, errors.New("the answer names no transaction: this is no transparency service")
 	}
 	if len(response.Body) == 0 {
-		if err := commitwait.Wait(ctx, c, id, nil); err != nil {
+		// Any other error may only mean that the interface serves nothing but the application.
+		err := commitwait.Wait(ctx, c, id, receiptTimeout, nil)
+		if errors.Is(err, context.DeadlineExceeded) {
 			return id, nil, cmdutil.NotReady(fmt.Errorf("entry %s has no receipt yet: %w", id, err))
 		}
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// Timeout is how long a wait goes on without progress: two elections, by default.
+	// Timeout is the usual time that a wait goes on without progress: two elections, by default.
 	Timeout = 10 * time.Second
 	// probeInterval is the time between two questions for the progress, and before the first.
 	probeInterval = 2 * time.Second
@@ -33,10 +33,11 @@ type Service interface {
 	WaitCommitted(ctx context.Context, id ledger.TxID) error
 }
 
-// Wait is Service.WaitCommitted, but ends with a *silence.Error after Timeout without progress.
+// Wait is Service.WaitCommitted, but ends with a *silence.Error after timeout without progress.
 // Meanwhile it tells report, unless that is nil, what it waits for.
-func Wait(ctx context.Context, c Service, id ledger.TxID, report func(string)) error {
-	ctx, timer := silence.WithTimeout(ctx, Timeout)
+func Wait(ctx context.Context, c Service, id ledger.TxID, timeout time.Duration,
+	report func(string)) error {
+	ctx, timer := silence.WithTimeout(ctx, timeout)
 	defer timer.Stop()
 	return silence.Explain(ctx, waitAndWatch(ctx, c, id, timer.Progress, report))
 }

@@ -68,7 +68,7 @@ func TestWaitGoesOnWhileTheServiceMakesProgress(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began, said := time.Now(), ""
-			err := Wait(t.Context(), mockService{c.lag, c.commitsWhen}, awaited,
+			err := Wait(t.Context(), mockService{c.lag, c.commitsWhen}, awaited, Timeout,
 				func(reason string) { said = reason })
 			fixture.Equal(t, said != "", c.says != "", name, said)
 			fixture.Contains(t, said, c.says)

@@ -50,17 +50,16 @@ func (f *CommitFlags) Limit() string {
 // matches context.DeadlineExceeded.
 func (f *CommitFlags) Wait(ctx context.Context, stderr io.Writer, c *client.Client,
 	id ledger.TxID) error {
-	progress := waitProgress{out: stderr, printedAt: time.Now()}
-	report := func(reason string) { progress.report(reason, time.Now()) }
 	if f.isGiven() {
-		return commitwait.WaitAtMost(ctx, c, id, f.timeout, report)
+		return commitwait.WaitAtMost(ctx, c, id, f.timeout, WaitPrinter(stderr))
 	}
-	return commitwait.Wait(ctx, c, id, report)
+	return commitwait.Wait(ctx, c, id, commitwait.Timeout, WaitPrinter(stderr))
 }
 
-// WaitCommitted is CommitFlags.Wait for a command without the flag.
-func WaitCommitted(ctx context.Context, stderr io.Writer, c *client.Client, id ledger.TxID) error {
-	return new(CommitFlags).Wait(ctx, stderr, c, id)
+// WaitPrinter returns a function that prints why a long wait goes on, once for each reason.
+func WaitPrinter(stderr io.Writer) func(reason string) {
+	progress := waitProgress{out: stderr, printedAt: time.Now()}
+	return func(reason string) { progress.report(reason, time.Now()) }
 }
 
 // TransferPrinter returns a client.Options.Progress that tells how far slow transfers are.

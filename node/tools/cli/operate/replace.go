@@ -18,6 +18,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/cluster/join"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/commitwait"
 )
 
 // proposerFlags are those of a command that proposes and votes.
@@ -243,7 +244,7 @@ func (f *proposerFlags) proposeAndVote(ctx context.Context, a *cmdutil.App, serv
 	if err != nil {
 		return nil, err
 	}
-	err = cmdutil.WaitCommitted(ctx, a.Err, service, p.TxID)
+	err = commitwait.Wait(ctx, service, p.TxID, commitwait.Timeout, cmdutil.WaitPrinter(a.Err))
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = cmdutil.NotReady(err)
 	}
