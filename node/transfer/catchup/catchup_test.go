@@ -365,6 +365,14 @@ func TestPrefetch(t *testing.T) {
 	}
 }
 
+func TestAnEndedPrefetchBeginsNoFiles(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	f := &prefetchState{Prefetch: &Prefetch{Dir: t.TempDir()}}
+	fixture.Fails(t, f.openFiles(ctx, 100), context.Canceled)
+	fixture.Equal(t, pathExists(filepath.Join(f.Dir, prefetchDir)), false)
+}
+
 // prefetchAll runs a prefetch up to the end of the member's ledger.
 func prefetchAll(t *testing.T, m *member, j *joiner) (reached ledger.Seqno) {
 	t.Helper()

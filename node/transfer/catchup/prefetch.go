@@ -115,6 +115,9 @@ func (f *prefetchState) openFiles(ctx context.Context, end ledger.Seqno) error {
 			f.Log.Info("prefetch: the ledger is needed after a snapshot only", "file", choice.Path)
 		}
 	}
+	if ctx.Err() != nil { // the download has ended early, and the next one goes on with it
+		return ctx.Err()
+	}
 	reached, err := f.findCommonEnd(ctx, after, end)
 	if err != nil {
 		return err
