@@ -73,7 +73,9 @@ func TestTransfersNeedARateAndNoTotalTime(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				nc := overThinLink(t, c.isHTTP2, c.bytesPerSecond, responseBytes)
 				var transport http.RoundTripper = &http.Transport{
-					DialContext: func(context.Context, string, string) (net.Conn, error) { return nc, nil },
+					DialContext: func(context.Context, string, string) (net.Conn, error) {
+						return nc, nil
+					},
 				}
 				if c.isHTTP2 {
 					transport = fixture.Must(new(http2.Transport).NewClientConn(nc))(t)

@@ -63,7 +63,8 @@ func TestWaitGoesOnWhileTheServiceMakesProgress(t *testing.T) {
 		"later commits":     {moving(10_000), time.Hour, Timeout, ""},
 		"no answer":         {func() string { return "" }, time.Hour, Timeout, ""},
 		"disks that are stuck": {
-			standing(has, lacks, lacks), time.Hour, transferTimeout - probeInterval + Timeout, "on its way",
+			standing(has, lacks, lacks), time.Hour, transferTimeout - probeInterval + Timeout,
+			"on its way",
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -83,7 +84,9 @@ func TestWaitGoesOnWhileTheServiceMakesProgress(t *testing.T) {
 }
 
 func TestATotalTimeHoldsWithAndWithoutProgress(t *testing.T) {
-	for _, lag := range []func() string{standing(has, lacks, lacks), standing(has, silent, silent)} {
+	for _, lag := range []func() string{
+		standing(has, lacks, lacks), standing(has, silent, silent),
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			err := WaitAtMost(t.Context(), mockService{lag, time.Hour}, awaited, time.Minute, nil)
