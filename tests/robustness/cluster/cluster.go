@@ -74,6 +74,8 @@ type Cluster struct {
 	pids   map[int]int
 	paused map[int]bool
 	sites  map[int]*wan.Site
+	// vacantSite is where the next new node goes, or nil.
+	vacantSite *wan.Site
 }
 
 // Start starts the service, opens it and deploys the app.
@@ -290,6 +292,7 @@ func (c *Cluster) ElectionTimeout() time.Duration { return c.opts.ElectionTimeou
 func (c *Cluster) Kill(n *sandbox.Node) {
 	_ = syscall.Kill(n.PID(), syscall.SIGKILL)
 	<-n.Exited()
+	c.setVacant(n.Index, true)
 }
 
 // Pause stops a node's process at any point of its work.
@@ -302,6 +305,7 @@ func (c *Cluster) signalNode(n *sandbox.Node, s syscall.Signal, paused bool) err
 	c.mu.Lock()
 	c.paused[n.Index] = paused
 	c.mu.Unlock()
+	c.setVacant(n.Index, paused)
 	return syscall.Kill(n.PID(), s)
 }
 

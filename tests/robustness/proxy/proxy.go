@@ -82,10 +82,10 @@ func (n *Net) Listen(id int, target func() (string, error), pid func() int) (str
 	return n.add(id, &nodeProxy{listener: l, dial: targetDialer(dial, target), pid: pid}), nil
 }
 
-// ListenAt is Listen for a network in which each node has a site of its own. The proxy stands at
-// that site, so each connection passes the links once, and comes from the address of its node.
+// ListenAt is Listen for a network in which the nodes are at sites. The proxy stands at the
+// site, so each connection passes the links once, and comes from the address of its node.
 func (n *Net) ListenAt(id int, target func() (string, error), site *wan.Site) (string, error) {
-	l, err := site.Listen(proxyPort)
+	l, err := site.Listen(firstProxyPort + id)
 	if err != nil {
 		return "", err
 	}
@@ -93,8 +93,8 @@ func (n *Net) ListenAt(id int, target func() (string, error), site *wan.Site) (s
 	return n.add(id, &nodeProxy{listener: l, dial: dial, site: site}), nil
 }
 
-// proxyPort is the port of a proxy at a site.
-const proxyPort = 9000
+// firstProxyPort is below the ports that the system hands out, so none is that of a dead node.
+const firstProxyPort = 9000
 
 func targetDialer(dial func(string) (net.Conn, error),
 	target func() (string, error)) func() (net.Conn, error) {
@@ -172,13 +172,13 @@ func (n *Net) identifyDialer(c net.Conn) (int, bool) {
 	return id, ok
 }
 
-// identifySite returns the node from whose site a connection comes.
+// identifySite returns the newest node at the site from which a connection comes.
 func (n *Net) identifySite(c net.Conn) (int, bool) {
 	from := c.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for id, node := range n.nodes {
-		if node.site.Addr == from {
+	for _, id := range slices.Backward(slices.Sorted(maps.Keys(n.nodes))) {
+		if n.nodes[id].site.Addr == from {
 			return id, true
 		}
 	}
