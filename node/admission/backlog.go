@@ -24,6 +24,10 @@ const (
 	// voteBytes is what a vote of any size takes of its caller's expressBytes. So a member has 32
 	// votes under way that go first, and cannot flood the service with more.
 	voteBytes = expressBytes / 32
+	// expressRequestsDivisor gives the part of maxRequests by which light callers may exceed it.
+	expressRequestsDivisor = 16
+	// maxNextTurns bounds the callers whose turns are remembered.
+	maxNextTurns = 4096
 )
 
 // backlog decides which requests may add their bytes to those that wait for a link. It has no lock
@@ -40,11 +44,14 @@ type backlog struct {
 	express      map[budget.Caller]int
 	expressTotal int
 
-	// The callers that wait, by name and in the order of their turns. This is fair queueing: a turn
-	// is the number of bytes that each busy caller will have got when this request is admitted.
+	// The callers that wait, by name and in the order of their turns. This is start-time fair
+	// queueing: a turn counts the bytes that each busy caller has got. A new caller is next, and
+	// its following request waits until the others have got as many bytes.
 	callers map[budget.Caller]*callerQueue
 	turns   []*callerQueue
 	turn    uint64 // that of the request admitted last
+	// nextTurns has the turns of callers who have left the queue while others still wait.
+	nextTurns map[budget.Caller]uint64
 }
 
 // share is what one admitted request has of the backlog.
@@ -69,9 +76,11 @@ type callerQueue struct {
 
 func (b *backlog) limit() int { return minBytes + int(b.rate*targetDelay.Seconds()) }
 
-// hasRoom also admits a request of any size when little else waits.
+// hasRoom also admits a request of any size when little else waits. Light callers do not count for
+// that, since they never pause for it.
 func (b *backlog) hasRoom(size int) bool {
-	return b.requests < b.maxRequests && (b.bytes+size <= b.limit() || b.bytes <= minBytes/2)
+	return b.requests < b.maxRequests &&
+		(b.bytes+size <= b.limit() || b.bytes-b.expressTotal <= minBytes/2)
 }
 
 func (b *backlog) add(size int) share {
@@ -90,7 +99,8 @@ func (b *backlog) tryAdd(size int) (s share, ok bool) {
 // tryAddFor also admits the small request of a light caller.
 func (b *backlog) tryAddFor(caller budget.Caller, size int) (s share, ok bool) {
 	if s, ok = b.tryAdd(size); ok || b.callers[caller] != nil ||
-		b.express[caller]+size > expressBytes || b.expressTotal+size > minBytes {
+		b.express[caller]+size > expressBytes || b.expressTotal+size > minBytes ||
+		b.requests-b.maxRequests >= b.maxRequests/expressRequestsDivisor {
 		return s, ok
 	}
 	return b.addExpress(caller, size, size), true
@@ -138,19 +148,15 @@ func (b *backlog) enqueue(w *waiter) {
 		q.waiters = append(q.waiters, w)
 		return
 	}
-	q = &callerQueue{caller: w.caller, waiters: []*waiter{w}}
+	q = &callerQueue{
+		caller: w.caller, waiters: []*waiter{w}, turn: max(b.turn, b.nextTurns[w.caller]),
+	}
 	b.callers[w.caller] = q
-	b.scheduleTurn(q, b.turn)
+	b.scheduleTurn(q)
 }
 
-// scheduleTurn places a caller whose oldest request begins to wait at a turn. A caller without
-// requests is forgotten.
-func (b *backlog) scheduleTurn(q *callerQueue, from uint64) {
-	if len(q.waiters) == 0 {
-		delete(b.callers, q.caller)
-		return
-	}
-	q.turn = from + uint64(q.waiters[0].size)
+// scheduleTurn places a caller behind all others whose turn is not later.
+func (b *backlog) scheduleTurn(q *callerQueue) {
 	at, _ := slices.BinarySearchFunc(b.turns, q.turn+1, func(q *callerQueue, turn uint64) int {
 		return cmp.Compare(q.turn, turn)
 	})
@@ -162,20 +168,33 @@ func (b *backlog) admitWaiters() {
 	for len(b.turns) > 0 && b.hasRoom(b.turns[0].waiters[0].size) {
 		q := b.turns[0]
 		w := q.waiters[0]
-		b.turn, b.turns, q.waiters = max(b.turn, q.turn), b.turns[1:], q.waiters[1:]
-		b.scheduleTurn(q, b.turn)
+		b.turn, b.turns = q.turn, b.turns[1:]
+		q.turn, q.waiters = q.turn+uint64(w.size), q.waiters[1:]
+		if len(q.waiters) > 0 {
+			b.scheduleTurn(q)
+		} else {
+			b.dropCaller(q)
+		}
 		b.add(w.size)
 		close(w.admitted)
 	}
 }
 
-// cancel takes a request out of the queue. The time that it waited counts for its caller's next.
+// cancel takes a request out of the queue. Its caller keeps the turn, also for a retry.
 func (b *backlog) cancel(w *waiter) {
 	q := b.callers[w.caller]
-	at := slices.Index(q.waiters, w)
-	if q.waiters = slices.Delete(q.waiters, at, at+1); at > 0 {
-		return
+	q.waiters = slices.DeleteFunc(q.waiters, func(other *waiter) bool { return other == w })
+	if len(q.waiters) == 0 {
+		b.turns = slices.DeleteFunc(b.turns, func(other *callerQueue) bool { return other == q })
+		b.dropCaller(q)
 	}
-	b.turns = slices.DeleteFunc(b.turns, func(other *callerQueue) bool { return other == q })
-	b.scheduleTurn(q, q.turn-uint64(w.size))
+}
+
+// dropCaller forgets a caller who is no longer in turns, except for its next turn.
+func (b *backlog) dropCaller(q *callerQueue) {
+	delete(b.callers, q.caller)
+	b.nextTurns[q.caller] = q.turn
+	if len(b.turns) == 0 || len(b.nextTurns) > maxNextTurns {
+		clear(b.nextTurns)
+	}
 }

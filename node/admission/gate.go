@@ -35,7 +35,7 @@ type heldWrite struct {
 func NewGate(maxRequests int) *Gate {
 	return &Gate{started: time.Now(), backlog: backlog{
 		maxRequests: maxRequests, express: map[budget.Caller]int{},
-		callers: map[budget.Caller]*callerQueue{},
+		callers: map[budget.Caller]*callerQueue{}, nextTurns: map[budget.Caller]uint64{},
 	}}
 }
 

@@ -86,8 +86,8 @@ func (s *service) expectEmpty(t *testing.T) {
 	b := &s.gate.backlog
 	fixture.Equal(t, [...]int{
 		b.bytes, b.requests, b.expressTotal, len(b.express), len(b.callers), len(b.turns),
-		len(s.gate.uncommitted),
-	}, [7]int{})
+		len(b.nextTurns), len(s.gate.uncommitted),
+	}, [8]int{})
 }
 
 // thinLink is what each of two backups gets of 10 Mbit/s.
@@ -121,7 +121,7 @@ func TestCallersShareTheLinkByBytes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService(thinLink)
 		ctx, stop := context.WithCancel(t.Context())
-		s.flood(ctx, 1, 100, 900_000)
+		s.flood(ctx, 1, 1, 900_000)
 		s.flood(ctx, 2, 100, 2000)
 		s.flood(ctx, 3, 20, 100_000)
 		time.Sleep(time.Minute)
@@ -193,6 +193,8 @@ func TestTheNumberOfRequestsIsBounded(t *testing.T) {
 	first, _ := g.TryAdmit(1)
 	_, ok := g.TryAdmit(1)
 	fixture.Equal(t, ok, false)
+	_, ok = g.TryAdmitFor(1, 1)
+	fixture.Equal(t, ok, false, "of a light caller")
 	first.Release()
 	_, ok = g.TryAdmit(1)
 	fixture.Equal(t, ok, true)
@@ -230,5 +232,59 @@ func TestARequestThatGivesUpLetsTheNextOneIn(t *testing.T) {
 		_, ok := g.Await(t.Context(), 1, 20_000)
 		fixture.Equal(t, ok, true)
 		fixture.Equal(t, time.Since(began), time.Second)
+	})
+}
+
+// expectTurn sends one write as the commands do: it queues for five seconds, and comes again after
+// Retry-After, for two minutes.
+func (s *service) expectTurn(t *testing.T, caller budget.Caller, size int) {
+	t.Helper()
+	for refusals := range 20 {
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		committed := s.write(ctx, caller, size)
+		cancel()
+		if committed != nil {
+			t.Logf("admitted after %d refusals", refusals)
+			return
+		}
+		time.Sleep(time.Second)
+	}
+	t.Errorf("a write of %d bytes was refused for two minutes; another caller got %d bytes",
+		size, s.committedBy(1))
+}
+
+// Each light client has one small write on its way. Together they use a sixth of 100 Mbit/s.
+func TestLightCallersDoNotStarveALargeWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(10 * thinLink)
+		ctx, stop := context.WithCancel(t.Context())
+		for caller := range budget.Caller(72) {
+			go func() {
+				for ctx.Err() == nil {
+					if committed := s.write(ctx, caller+1, 1000); committed != nil {
+						<-committed
+					}
+				}
+			}()
+			time.Sleep(roundTrip / 72)
+		}
+		time.Sleep(5 * time.Second)
+		s.expectTurn(t, 1000, 1_000_000)
+		stop()
+		s.expectEmpty(t)
+	})
+}
+
+func TestACallerWhoRetriesGetsItsTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(thinLink)
+		ctx, stop := context.WithCancel(t.Context())
+		for caller := range budget.Caller(3) {
+			s.flood(ctx, caller+1, 16, 20_000)
+		}
+		time.Sleep(5 * time.Second)
+		s.expectTurn(t, 1000, 1_000_000)
+		stop()
+		s.expectEmpty(t)
 	})
 }
