@@ -293,6 +293,9 @@ func (r *Replica) coreConfig() core.Config {
 		out.OnSnapshotDue = func(id ledger.TxID, forced bool) {
 			r.mu.dueSnapshots = append(r.mu.dueSnapshots,
 				SnapshotDue{id, c.Store.BeginAt(id), forced})
+			// After an election the commit is published later, and only if this node takes more
+			// entries. It may have no memory for those until the pinned state is released.
+			notify(r.wakeNotify)
 		}
 	}
 	return out

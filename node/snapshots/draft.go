@@ -54,6 +54,8 @@ const (
 	maxDrafts = 2
 	// minDraftLife is how long a draft waits for its evidence, beyond the primary's time to write.
 	minDraftLife = 5 * time.Minute
+	// draftCommitTimeout is how long a state stays pinned for awaitCommit.
+	draftCommitTimeout = 2 * time.Second
 	// maxGuessDoublings bounds how often wrong guesses double the cooldown.
 	maxGuessDoublings = 5
 )
@@ -73,8 +75,7 @@ func (m *Maker) wantsDraft(j *job) bool {
 
 // keepDraft sorts the state of a job, and keeps the result for writeCopy.
 func (m *Maker) keepDraft(ctx context.Context, j *job) {
-	// The node can read the leaf only when it reports the commit, which an election delays.
-	if !m.wantsDraft(j) || m.cfg.Ledger.WaitCommitted(ctx, j.ID) != nil {
+	if !m.wantsDraft(j) || m.awaitCommit(ctx, j.ID) != nil {
 		j.State.Release()
 		return
 	}
@@ -100,6 +101,14 @@ func (m *Maker) keepDraft(ctx context.Context, j *job) {
 	case ctx.Err() == nil:
 		m.cfg.Log.Warn("the state could not be read for a snapshot", "seqno", j.ID.Seqno, "err", err)
 	}
+}
+
+// awaitCommit waits briefly until the node reports a commit, because only then can it read the
+// leaf. After an election that needs further entries, for which a pinned state may leave no memory.
+func (m *Maker) awaitCommit(ctx context.Context, id ledger.TxID) error {
+	ctx, cancel := context.WithTimeout(ctx, draftCommitTimeout)
+	defer cancel()
+	return m.cfg.Ledger.WaitCommitted(ctx, id)
 }
 
 func (m *Maker) dropDrafts(drop func(*draft) bool) {
