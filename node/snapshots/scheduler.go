@@ -42,7 +42,7 @@ type Scheduler struct {
 	Now        func() time.Time
 	Log        *slog.Logger
 
-	lastRequest   ledger.Seqno // of RequestIfDue, its owner
+	lastRequest   ledger.TxID  // of RequestIfDue, its owner
 	lastAttempted ledger.Seqno // the newest snapshot that CopyNewest, its owner, has tried
 }
 
@@ -63,8 +63,12 @@ func (s *Scheduler) newestEvidence() (e snapshot.Evidence, at ledger.Seqno) {
 func (s *Scheduler) RequestIfDue(context.Context) {
 	newest, _ := s.newestEvidence()
 	last, able := s.Ledger.Last().Seqno, s.Ledger.CanReplicate() && s.HasCapacity()
+	if !s.Ledger.CanReplicate() || s.Ledger.Last().View != s.lastRequest.View {
+		s.lastRequest = ledger.TxID{} // an election has ended that request, or its snapshot
+	}
+	since := max(newest.Version, s.lastRequest.Seqno)
 	byTime := s.Timer.Interval > 0 && s.Timer.Due(s.Now(), newest.Version, last, able)
-	if !byTime && !(able && s.ByGrowth && s.hasGrown(max(newest.Version, s.lastRequest), last)) {
+	if !byTime && !(able && s.ByGrowth && s.hasGrown(since, last)) {
 		return
 	}
 	tx := s.Ledger.Begin()
@@ -79,7 +83,7 @@ func (s *Scheduler) RequestIfDue(context.Context) {
 		s.Log.Info("asking for a snapshot failed: another one is due later", "err", err)
 		return
 	}
-	s.lastRequest = id.Seqno
+	s.lastRequest = id
 }
 
 // The schedule by growth. A snapshot saves those who join or recover the ledger before it, and
@@ -116,27 +120,64 @@ func (s *Scheduler) hasGrown(since, last ledger.Seqno) bool {
 // CopyNewest gets this node the newest snapshot, unless it tried that one before. A backup fetches
 // it only if it cannot write it from its own state.
 func (s *Scheduler) CopyNewest(ctx context.Context) {
+	missing, _ := s.writeNewest(ctx)
+	for missing != 0 && ctx.Err() == nil {
+		missing = s.fetchCopy(ctx, missing)
+	}
+}
+
+// writeNewest writes the newest snapshot from this node's state, if there is a new one. It returns
+// the seqno of one that must be fetched instead, or else 0.
+func (s *Scheduler) writeNewest(ctx context.Context) (missing ledger.Seqno, written bool) {
 	committed := s.Ledger.Committed().Seqno // first, or an election could replace the evidence
 	e, at := s.newestEvidence()
 	if e.Version <= s.lastAttempted || at > committed {
-		return
+		return 0, false
 	}
 	s.lastAttempted = e.Version
 	view, _ := s.Ledger.ViewAt(at) // each committed seqno has one
 	err := s.WriteCopy(ctx, e, ledger.TxID{View: view, Seqno: at})
 	if err == nil || ctx.Err() != nil {
-		return
+		return 0, err == nil
 	}
 	if !errors.Is(err, errNoDraft) {
 		s.Log.Warn("a snapshot could not be written from this node's state",
 			"seqno", e.Version, "err", err)
 	}
 	if s.Ledger.CanReplicate() { // it has made the snapshot, or makes the next one
-		return
+		return 0, false
 	}
-	if err := s.NewChooser().Copy(ctx, e.Version); err != nil && ctx.Err() == nil {
-		s.Log.Warn("a snapshot could not be copied; the next one will be",
-			"seqno", e.Version, "err", err)
+	return e.Version, false
+}
+
+// evidencePollInterval is how often a node that fetches a snapshot looks for a newer one.
+const evidencePollInterval = time.Second
+
+// fetchCopy fetches a snapshot, and stops if this node can write a newer one meanwhile. It returns
+// the seqno of a newer one that must be fetched too, or else 0.
+func (s *Scheduler) fetchCopy(ctx context.Context, at ledger.Seqno) (next ledger.Seqno) {
+	fetch, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ended := make(chan error)
+	go func() { ended <- s.NewChooser().Copy(fetch, at) }()
+	poll := time.NewTicker(evidencePollInterval)
+	defer poll.Stop()
+	for {
+		select {
+		case err := <-ended:
+			if err != nil && fetch.Err() == nil {
+				s.Log.Warn("a snapshot could not be copied; the next one will be",
+					"seqno", at, "err", err)
+			}
+			return next
+		case <-poll.C:
+		}
+		if missing, written := s.writeNewest(ctx); written {
+			next = 0
+			cancel()
+		} else {
+			next = max(next, missing)
+		}
 	}
 }
 

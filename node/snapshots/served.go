@@ -15,19 +15,32 @@ const downloadPause = 10 * time.Minute
 // Downloads knows the snapshots that somebody has begun to read and not finished. The zero value is
 // ready, and safe for concurrent use.
 type Downloads struct {
-	mu       sync.Mutex
-	lastRead map[string]time.Time // by the name of the file
+	mu     sync.Mutex
+	byFile map[string]unfinishedReads
 }
 
-func (d *Downloads) recordRead(name string, reachedEnd bool) {
+// unfinishedReads counts those who have read the first byte of a file, and not yet the last.
+type unfinishedReads struct {
+	count    int
+	lastRead time.Time
+}
+
+func (d *Downloads) recordRead(name string, began, reachedEnd bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.lastRead == nil {
-		d.lastRead = map[string]time.Time{}
+	if d.byFile == nil {
+		d.byFile = map[string]unfinishedReads{}
 	}
-	d.lastRead[name] = time.Now()
-	maps.DeleteFunc(d.lastRead, func(other string, at time.Time) bool {
-		return other == name && reachedEnd || time.Since(at) >= downloadPause
+	reads := unfinishedReads{count: d.byFile[name].count, lastRead: time.Now()}
+	if began || reads.count == 0 { // a download may have begun at another node
+		reads.count++
+	}
+	if reachedEnd {
+		reads.count--
+	}
+	d.byFile[name] = reads
+	maps.DeleteFunc(d.byFile, func(_ string, r unfinishedReads) bool {
+		return r.count == 0 || time.Since(r.lastRead) >= downloadPause
 	})
 }
 
@@ -38,8 +51,8 @@ func (d *Downloads) inProgress(name string) bool {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	at, ok := d.lastRead[name]
-	return ok && time.Since(at) < downloadPause
+	reads, ok := d.byFile[name]
+	return ok && time.Since(reads.lastRead) < downloadPause
 }
 
 // trackedFile reports its reads.
@@ -52,6 +65,6 @@ type trackedFile struct {
 
 // ReadAt implements io.ReaderAt.
 func (f *trackedFile) ReadAt(b []byte, at int64) (int, error) {
-	f.downloads.recordRead(f.name, at+int64(len(b)) >= f.size)
+	f.downloads.recordRead(f.name, at == 0, at+int64(len(b)) >= f.size)
 	return f.file.ReadAt(b, at)
 }
