@@ -48,6 +48,8 @@ type Machine struct {
 	// FreeSpace returns the size and free space of a folder's disk, or a zero Disk where they are
 	// unknown.
 	FreeSpace func(dir string) (capacity.Disk, error)
+	// FolderConfig is that of the node in the present folder, if no other one was named.
+	FolderConfig *config.Node
 	// CheckPIDFile returns an error if a node that runs has this PID file.
 	CheckPIDFile func(pid string) error
 	// Listen binds an address until the checks are over.
@@ -81,6 +83,7 @@ var machineChecks = []machineCheck{
 	{"clock", false, checkClock},
 	{"disk", false, checkDisk},
 	{"space", false, checkSpace},
+	{"snapshots", false, checkSnapshots},
 	{"ports", true, checkPorts},
 	{"addresses", true, checkAddresses},
 	{"files", true, checkFiles},

@@ -59,6 +59,7 @@ func joinConfig() *config.Node {
 	c.Command.Type, c.Command.ServiceCert = "Join", "service.pem"
 	c.Ledger.FreeWarning.Bytes, c.Ledger.FreeReserve.Bytes = 4<<30, 1<<30
 	c.Attestation.PCCS = "https://cache.example"
+	c.Cleanup.Snapshots, c.Cleanup.Interval.Duration = new(uint64(3)), time.Minute
 	c.Consensus.ElectionTimeout.Duration = 3 * time.Second
 	c.Output.PID, c.NodeDataFile = "node.pid", "data.json"
 	return c

@@ -45,7 +45,8 @@ func (p Doctor) Command() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "doctor",
 		Short: "Examine this machine before a node starts on it",
-		Long: "Checks the platform, the clock and the disk. With a configuration file it also checks that its addresses are free, that its files can be read,\n" +
+		Long: "Checks the platform, the clock, the disk, and that old snapshots are removed.\n" +
+			"With a configuration file it also checks that its addresses are free, that its files can be read,\n" +
 			"and that its certificates are valid for long enough. It measures the round trip to each other node of the configuration's or\n" +
 			"the folder's service. Apart from those it asks only a server for Intel's collateral that the configuration names.\n" +
 			"The exit code is 1 if something keeps a node from starting.",
@@ -73,7 +74,11 @@ func (p Doctor) runDoctor(ctx context.Context, name string, set []string) error 
 	}
 	var ports boundPorts
 	defer ports.close()
-	found := RunChecks(ctx, p.localMachine(&ports), c)
+	machine := p.localMachine(&ports)
+	if c == nil {
+		machine.FolderConfig = p.readFolderConfig()
+	}
+	found := RunChecks(ctx, machine, c)
 	ready := !slices.ContainsFunc(found, func(f Finding) bool { return f.State == Fault })
 	if err := p.Print(map[string]any{"findings": found, "ready": ready}, func(w io.Writer) {
 		for _, f := range found {

@@ -1,0 +1,37 @@
+// snapshots.go finds configurations under which snapshots fill the disk.
+
+package operate
+
+import (
+	"context"
+
+	"concordat/node/config"
+	"concordat/node/tools/founding"
+)
+
+// checkSnapshots also examines the folder's node if no configuration is named, because `init` and
+// `join` up to 0.4.0 set no limit.
+func checkSnapshots(_ context.Context, m *Machine, c *config.Node, report reportFunc) {
+	if c == nil {
+		c = m.FolderConfig
+	}
+	switch {
+	case c == nil:
+	case c.Cleanup.Snapshots == nil:
+		report(Warning, `the node keeps every snapshot, which fills its disk: add "files_cleanup": {"max_snapshots": %d} to its configuration, and restart it`, founding.KeptSnapshots)
+	case !c.Cleanup.Enabled():
+		report(Warning, "the node keeps every snapshot, which fills its disk: set files_cleanup.interval above 0, and restart it")
+	default:
+		report(OK, "the node keeps the newest %d", *c.Cleanup.Snapshots)
+	}
+}
+
+// readFolderConfig returns the configuration of the present folder's node, nil if it has none that
+// can be read. With --config, the command says why.
+func (p Doctor) readFolderConfig() *config.Node {
+	c, err := p.Config(founding.NodeConfigFile, nil)
+	if err != nil {
+		return nil
+	}
+	return c
+}
