@@ -29,7 +29,8 @@ func (n *Node) NameWarnings() (list []string) {
 		address := cmp.Or(i.Published, i.Bind)
 		host, _, err := net.SplitHostPort(address)
 		showsOwn := i.Endorsement.Authority != "Unsecured" && i.Endorsement.Authority != "ACME"
-		if err != nil || !showsOwn || IsWildcardAddress(address) || cert.VerifyHostname(host) == nil {
+		if err != nil || !showsOwn || IsWildcardAddress(address) ||
+			cert.VerifyHostname(host) == nil {
 			continue
 		}
 		kind := "dNSName:"

@@ -48,7 +48,8 @@ func (n *breakingNode) serve(w http.ResponseWriter, q *http.Request) {
 	case q.URL.Path == "/node/ledger_chunk":
 		_, _ = fmt.Sscanf(q.Header.Get("Range"), "bytes=%d-", &offset)
 		w.Header().Set(chunkRoute.header, fmt.Sprintf("ledger_1-%d.committed", len(n.entries)))
-		body, status = bytes.Join(n.entries, nil)[offset-chunkHeaderSize:], http.StatusPartialContent
+		body = bytes.Join(n.entries, nil)[offset-chunkHeaderSize:]
+		status = http.StatusPartialContent
 	case n.filesOnly:
 		w.WriteHeader(http.StatusNotFound)
 		return

@@ -107,19 +107,19 @@ type Signature struct {
 // Follower follows one ledger. One goroutine calls Run or CatchUp, and then Close. Any goroutine
 // may call the other methods.
 type Follower struct {
-	opts        Options
-	lock        *os.File
-	macFiles    macStore
-	sources     []*trackedSource
-	verifier    *verifier                    // owned by the goroutine of Run
-	view        atomic.Pointer[verifiedView] // written by that goroutine
-	readsOthers bool                         // that goroutine has logged a fallback from the own node
-	writing     atomic.Bool                  // that goroutine is storing a batch, and reads no source
-	savedHead   atomic.Pointer[Signature]    // the head of the saved state
-	retrying    atomic.Int32                 // goroutines that wait in waitToRetry
+	opts      Options
+	lock      *os.File
+	macFiles  macStore
+	sources   []*trackedSource
+	verifier  *verifier                    // owned by the goroutine of Run
+	view      atomic.Pointer[verifiedView] // written by that goroutine
+	writing   atomic.Bool                  // that goroutine is storing a batch, and reads no source
+	savedHead atomic.Pointer[Signature]    // the head of the saved state
+	retrying  atomic.Int32                 // goroutines that wait in waitToRetry
 
 	allSources      atomic.Pointer[[]*trackedSource] // with the learnt ones; written by Run
 	sourcesOutdated atomic.Bool
+	readsOthers     bool // Run has logged that it left the own node
 
 	mu struct {
 		sync.Mutex

@@ -73,7 +73,7 @@ func TestTheOwnNodeIsRead(t *testing.T) {
 // serveRecording runs a node, and returns it with the bytes of entries that it has sent.
 func serveRecording(t *testing.T, r *recording) (*Node, *atomic.Int64) {
 	service, sent := pki.Service(t, keys.ValidForDays(time.Now(), 1)), new(atomic.Int64)
-	edges := witness.LedgerEdges(func(from ledger.Seqno, use func(*ledger.Entry) error) (err error) {
+	edges := witness.LedgerEdges(func(from ledger.Seqno, use func(*ledger.Entry) error) error {
 		for _, raw := range r.entries[from-1:] {
 			if err := use(fixture.Must(ledger.ParseEntry(raw))(t)); err != nil {
 				return err

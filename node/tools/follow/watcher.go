@@ -80,8 +80,8 @@ const (
 	reportInterval = time.Second
 	// nearbyTimeout bounds a small request to a source nearby. Others get their Slack on top.
 	nearbyTimeout = 3 * time.Second
-	// contactTimeout bounds a small request on a new connection, over a link that is not known. With
-	// a round trip of 300 ms, each lost packet of the handshakes costs a second or more.
+	// contactTimeout bounds a small request on a new connection, over a link that is not known.
+	// With a round trip of 300 ms, each lost packet of the handshakes costs a second or more.
 	contactTimeout = 8 * time.Second
 	// signTimeout bounds one signature of a vault.
 	signTimeout = 20 * time.Second

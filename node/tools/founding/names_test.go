@@ -8,7 +8,9 @@ import (
 )
 
 func TestTheNamesOfACertificate(t *testing.T) {
-	names := func(a Addresses) string { return fmt.Sprint(a.certificateSection(1)["subject_alt_names"]) }
+	names := func(a Addresses) string {
+		return fmt.Sprint(a.certificateSection(1)["subject_alt_names"])
+	}
 	plain := fixture.Must(NewAddresses("a.example:8000", "", ""))(t)
 	balancers := fixture.Must(ParseBalancers("lb.example, A.example,2001:db8::1,lb.example"))(t)
 	seat := plain.WithNames(balancers)

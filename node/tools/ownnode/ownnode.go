@@ -82,7 +82,8 @@ func InLedger(tx *kv.Tx, operator string) (list []Interface) {
 		for _, name := range slices.Sorted(maps.Keys(all)) {
 			var i tables.Interface
 			if jsondoc.Unmarshal(all[name], &i) == nil {
-				list = append(list, Interface{cmp.Or(i.PublishedAddress, i.BindAddress), i.BindAddress})
+				published := cmp.Or(i.PublishedAddress, i.BindAddress)
+				list = append(list, Interface{published, i.BindAddress})
 			}
 		}
 	}

@@ -47,7 +47,9 @@ func TestTheNodeIsDialledWhereItIsBound(t *testing.T) {
 
 	// The shortcut replaces no check of the certificate.
 	stranger := serve(pki.Host(t, "node", pki.Authority(t, "other")), "stranger")
-	ctx := WithShortcut(t.Context(), func() []Interface { return []Interface{{published, stranger}} })
+	ctx := WithShortcut(t.Context(), func() []Interface {
+		return []Interface{{published, stranger}}
+	})
 	tool := fixture.Must(client.New(client.Options{
 		URL: "https://" + published, ServiceCert: service.PEM,
 	}))(t)

@@ -31,7 +31,7 @@ func (a app) sourcesOfProfile(c *cobra.Command, f *followFlags, args []string) (
 	return cmdutil.KnownURLs(p), nil
 }
 
-// organisation returns whose follower this is: that of the member who signs, or else of the profile.
+// organisation returns whose follower this is: that of the member who signs, or the profile's.
 func (f *followFlags) organisation(w follow.WatchOptions) (o follow.Organisation) {
 	cert := f.watch.signer.MemberCert
 	if cert == "" && f.profile != nil {

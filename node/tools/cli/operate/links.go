@@ -31,6 +31,7 @@ const electionRoundTrips = 10
 
 // checkLinks has only warnings, because the other nodes may start after this one.
 func checkLinks(ctx context.Context, m *Machine, c *config.Node, report reportFunc) {
+	c = cmp.Or(c, m.FolderConfig)
 	timeout := config.Default().Consensus.ElectionTimeout.Duration
 	if c != nil {
 		timeout = c.Consensus.ElectionTimeout.Duration
@@ -52,7 +53,8 @@ func checkLinks(ctx context.Context, m *Machine, c *config.Node, report reportFu
 			report(Warning, "the round trip to %s was not measured: %v: start that node, or open its port", address, errs[i])
 		case electionRoundTrips*trip > timeout:
 			report(Warning, "the round trip to %s takes %v, which is too long for an election timeout of %v: set consensus.election_timeout to at least %v on all nodes",
-				address, trip, timeout, (electionRoundTrips*trip + time.Second - 1).Truncate(time.Second))
+				address, trip, timeout,
+				(electionRoundTrips*trip + time.Second - 1).Truncate(time.Second))
 		default:
 			report(OK, "the round trip to %s takes %v", address, trip)
 		}
@@ -64,7 +66,7 @@ func checkLinks(ctx context.Context, m *Machine, c *config.Node, report reportFu
 func listOtherNodes(ctx context.Context, c *config.Node) []string {
 	var known []string
 	var certFile string
-	own := ownnode.InFolder(".")
+	var own []ownnode.Interface
 	if c != nil {
 		own = ownnode.InConfig(c)
 	}
@@ -104,8 +106,8 @@ const (
 )
 
 // measureRoundTrip returns the time of the fastest of some small requests on one connection. The
-// handshake of TCP would be no measure, since a forwarder nearby may answer it. Like a node, it uses
-// no proxy.
+// handshake of TCP would be no measure, since a forwarder nearby may answer it. Like a node, it
+// uses no proxy.
 func measureRoundTrip(ctx context.Context, url string) (time.Duration, error) {
 	transport := &http.Transport{ // nothing of the response is used, and nothing secret is sent
 		TLSClientConfig:   &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12},

@@ -47,7 +47,8 @@ func (s *site) probe() {
 			err = s.ownFault
 		}
 		p.Claimed(Claim{
-			Commit: ledger.TxID{View: 2, Seqno: s.commitOf(i)}, Began: ledger.TxID{Seqno: s.began[i]},
+			Commit: ledger.TxID{View: 2, Seqno: s.commitOf(i)},
+			Began:  ledger.TxID{Seqno: s.began[i]},
 		}, 0, err)
 		s.o.Sources[i].ProbeEnded(p)
 	}

@@ -70,8 +70,8 @@ func (p *preference) update(o Observation) int {
 	return own
 }
 
-// takeCredit returns the time that the own node has earned since the last call. Its bytes count only
-// once the head moves, since it could send others without end.
+// takeCredit returns the time that the own node has earned since the last call. Its bytes count
+// only once the head moves, since it could send others without end.
 func (p *preference) takeCredit(o Observation) time.Duration {
 	if o.Head == p.head {
 		return 0
