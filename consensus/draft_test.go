@@ -52,7 +52,9 @@ func TestABackupThatIsBehindASnapshotCatchesUpAfterAnElection(t *testing.T) {
 						b := store.Backlog()
 						return b.OverlayBytes-b.UncommittedBytes > unflushedShare
 					}
-					cfg.OnSnapshotDue = func(d consensus.SnapshotDue) { maker.Due(snapshots.Due(d)) }
+					cfg.OnSnapshotDue = func(d consensus.SnapshotDue) {
+						maker.Due(snapshots.Due(d))
+					}
 				})
 				old, backup := c.primary(), c.nodes[2]
 				maker = snapshots.NewMaker(snapshots.Config{
@@ -83,7 +85,8 @@ func TestABackupThatIsBehindASnapshotCatchesUpAfterAnElection(t *testing.T) {
 				if p == nil || p.Committed() != p.Last() || backup.Committed() != p.Last() {
 					t.Errorf("ten minutes after the election, node 2 has committed %v of %v, "+
 						"and the backup %v of %v; its state: %+v, with %d pins",
-						c.nodes[1].Committed(), c.nodes[1].Last(), backup.Committed(), backup.Last(),
+						c.nodes[1].Committed(), c.nodes[1].Last(),
+						backup.Committed(), backup.Last(),
 						backup.store.Backlog(), backup.store.Stats().ActiveTransactions)
 				}
 			})
