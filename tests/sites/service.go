@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -170,12 +171,14 @@ func (s *Service) SetLinks(link wan.Link) (err error) {
 	return err
 }
 
-// Logs returns the last lines of each node and follower.
+// Logs returns the last lines of each node and follower, without those about single requests.
 func (s *Service) Logs() (text string) {
 	const maxLines = 30
 	for _, o := range s.Orgs {
 		log, _ := os.ReadFile(o.logPath()) // there is none before the first start
-		lines := strings.Split(string(log), "\n")
+		lines := slices.DeleteFunc(strings.Split(string(log), "\n"), func(line string) bool {
+			return strings.Contains(line, "[js]")
+		})
 		text += o.name + ":\n" + strings.Join(lines[max(0, len(lines)-maxLines):], "\n")
 	}
 	return text

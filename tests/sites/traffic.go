@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"concordat/ledger"
 	"concordat/tests/wan"
 )
 
@@ -109,10 +108,12 @@ func (s *Service) LoadState(size int, link wan.Link) error {
 	if err := s.SetLinks(wan.Link{}); err != nil {
 		return err
 	}
-	const connections = 4
+	const connections, batch = 4, 100 // a connection has a limited time
 	writer := primary.Writer(Writes{User: Dave, Size: LargeValue})
-	if _, err := writer.WriteAll((size+LargeValue-1)/LargeValue, connections); err != nil {
-		return err
+	for left := (size + LargeValue - 1) / LargeValue; left > 0; left -= batch {
+		if _, err := writer.WriteAll(min(left, batch), connections); err != nil {
+			return err
+		}
 	}
 	if _, err := s.StartMeter(); err != nil { // it waits for the copies
 		return err
@@ -133,8 +134,8 @@ func (s *Service) MeasureSmallWrites(writes int) (Traffic, error) {
 	if _, err := writer.WriteAll(writes, connections); err != nil {
 		return Traffic{}, err
 	}
-	var last ledger.Seqno
-	if last, err = m.Primary.committed(); err != nil {
+	last, err := m.Primary.committed()
+	if err != nil {
 		return Traffic{}, err
 	}
 	if err := s.pass("new", "trigger_snapshot"); err != nil {
