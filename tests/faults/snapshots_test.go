@@ -31,7 +31,7 @@ func (c instantLedger) SubmitEvidence(tx *kv.Tx, _ ledger.Digest) (ledger.TxID, 
 	return id, nil
 }
 func (instantLedger) WaitCommitted(context.Context, ledger.TxID) error { return nil }
-func (instantLedger) CanReplicate() bool                               { return true }
+func (instantLedger) Leads(ledger.View) bool                           { return true }
 func (instantLedger) ViewHistory() []ledger.Seqno {
 	return []ledger.Seqno{1, 1}
 }
