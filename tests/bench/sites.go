@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"concordat/node/tools/load"
@@ -189,13 +190,57 @@ func (r sectionRun) compareLightClients(atBackup bool) func(*sites.Service) ([]a
 	}
 }
 
-func (r sectionRun) compareSmallWrites(s *sites.Service) ([]any, error) {
+// compareSmallWrites pauses the followers. This row needs all the processors that it can get, and
+// etcd has nothing like them.
+func (r sectionRun) compareSmallWrites(s *sites.Service) (cells []any, err error) {
 	const connections = 512
-	return r.compareAtSites(s, sites.SmallValue, false,
-		func(dial sites.Dialer, roundTrip time.Duration) (float64, error) {
-			sample, err := sampleWrites(dial, connections, r.length)
-			return sample.PerSecond() * roundTrip.Seconds() / connections, err
-		})
+	err = s.WithoutFollowers(func() (err error) {
+		cells, err = r.compareAtSites(s, sites.SmallValue, false,
+			func(dial sites.Dialer, roundTrip time.Duration) (float64, error) {
+				perSecond, err := measureSteadyRate(dial, connections, r.length)
+				return perSecond * roundTrip.Seconds() / connections, err
+			})
+		return err
+	})
+	return cells, err
+}
+
+// countingCaller counts the responses that are no refusals.
+type countingCaller struct {
+	load.Caller
+	responses *atomic.Int64
+}
+
+// Receive implements load.Caller.
+func (c countingCaller) Receive() (refused bool, err error) {
+	if refused, err = c.Caller.Receive(); err == nil && !refused {
+		c.responses.Add(1)
+	}
+	return refused, err
+}
+
+// measureSteadyRate keeps one write open on each connection, and returns the commits a second in
+// the middle of that. In the first round trips all clients write at once, and in the last few do.
+func measureSteadyRate(dial sites.Dialer, connections int,
+	length time.Duration) (perSecond float64, err error) {
+	err = dial.With(connections, func(callers []load.Caller) error {
+		var responses atomic.Int64
+		var counting []load.Caller
+		for _, c := range callers {
+			counting = append(counting, countingCaller{c, &responses})
+		}
+		warmUp, rate := length/4, make(chan float64)
+		go func() {
+			time.Sleep(warmUp)
+			began, before := time.Now(), responses.Load()
+			time.Sleep(length)
+			rate <- float64(responses.Load()-before) / time.Since(began).Seconds()
+		}()
+		_, err := load.ClosedLoop(counting, 1, warmUp+length)
+		perSecond = <-rate
+		return err
+	})
+	return perSecond, err
 }
 
 // sampleWrites keeps one write open on each connection. A quarter of the time before that is not

@@ -1,0 +1,46 @@
+package sites
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+)
+
+// WithoutFollowers calls f while all followers are paused, so that they take no processor.
+func (s *Service) WithoutFollowers(f func() error) error {
+	var pids []string
+	for _, o := range s.Orgs {
+		pid, err := o.followerPID()
+		if err != nil {
+			return err
+		}
+		pids = append(pids, pid)
+	}
+	signal := func(name string) error {
+		return exec.Command("sh", "-c", "kill -"+name+" "+strings.Join(pids, " ")).Run()
+	}
+	if err := signal("STOP"); err != nil {
+		return fmt.Errorf("pause the followers: %w", err)
+	}
+	return errors.Join(f(), signal("CONT"))
+}
+
+// followerPID finds the follower among the children of concordat up.
+func (o *Org) followerPID() (string, error) {
+	// Files vanish with their threads and processes, which are then not the follower.
+	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", o.up.Process.Pid))
+	for _, list := range lists {
+		children, _ := os.ReadFile(list)
+		for pid := range strings.FieldsSeq(string(children)) {
+			args, _ := os.ReadFile("/proc/" + pid + "/cmdline")
+			if bytes.Contains(args, []byte("\x00follow\x00")) {
+				return pid, nil
+			}
+		}
+	}
+	return "", fmt.Errorf("the follower of %s does not run", o.name)
+}
