@@ -21,10 +21,14 @@ func (s *Service) WithoutFollowers(f func() error) error {
 		pids = append(pids, pid)
 	}
 	signal := func(name string) error {
-		return exec.Command("sh", "-c", "kill -"+name+" "+strings.Join(pids, " ")).Run()
+		line := "kill -" + name + " " + strings.Join(pids, " ")
+		if out, err := exec.Command("sh", "-c", line).CombinedOutput(); err != nil {
+			return fmt.Errorf("%s: %w\n%s%s", line, err, out, s.Logs())
+		}
+		return nil
 	}
 	if err := signal("STOP"); err != nil {
-		return fmt.Errorf("pause the followers: %w", err)
+		return err
 	}
 	return errors.Join(f(), signal("CONT"))
 }
