@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -59,6 +60,13 @@ func overThinLink(t *testing.T, isHTTP2 bool, bytesPerSecond, responseBytes int)
 	return thinConn{ours, bytesPerSecond}
 }
 
+// emptyPools drops the channels that package http2 reuses, since none may enter or leave a bubble.
+// A sync.Pool forgets its content in two collections.
+func emptyPools() {
+	runtime.GC()
+	runtime.GC()
+}
+
 func TestTransfersNeedARateAndNoTotalTime(t *testing.T) {
 	const responseBytes = 16 << 20
 	for _, c := range []struct {
@@ -70,6 +78,8 @@ func TestTransfersNeedARateAndNoTotalTime(t *testing.T) {
 		{false, 5_000, 0, false}, {true, 1_000, 0, false},
 	} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
+			emptyPools()
+			defer emptyPools()
 			synctest.Test(t, func(t *testing.T) {
 				nc := overThinLink(t, c.isHTTP2, c.bytesPerSecond, responseBytes)
 				var transport http.RoundTripper = &http.Transport{
