@@ -28,7 +28,7 @@ export GOFLAGS
 QUICK      := needs-quick unit-quick e2e-quick
 
 # The stages that CI always runs after those. lint takes the cores while tests wait.
-CHECKS     := needs-cgo --background lint race-quick --wait
+CHECKS     := needs-cgo --background lint unit-long race-quick --wait
 
 # The other stages of make test-all. The first of them mostly wait for processes. Beside them run
 # those that only compute, and have no time limits. Those that need all cores run alone. The rest
@@ -97,7 +97,7 @@ test: recorded ## unit tests and quick end-to-end tests, for every change
 	@bash tests/run/stages $(QUICK)
 	@$(COUNT_SKIPPED)
 
-test-checks: ## lint and race-quick, which CI always runs after make test (needs a C compiler)
+test-checks: ## lint, unit-long and race-quick, which CI always runs after make test (needs a C compiler)
 	@bash tests/run/stages $(CHECKS)
 
 test-rest: recorded ## all stages but those of make test
@@ -134,8 +134,11 @@ unit: need-go ## go test ./...: unit, simulation, transcript and end-to-end test
 
 SLOW_TESTS = $$(bash tests/run/slow-tests pattern)
 
-unit-quick: need-go ## the tests beside the code, rules, vectors, bad disks and the simulator
+unit-quick: need-go ## the tests beside the code, and vectors
 	@$(GOTEST) -timeout 30m -skip "$(SLOW_TESTS)" $$(bash tests/run/test-packages unit-quick)
+
+unit-long: need-go ## the rules of the code, bad disks and the simulators
+	@$(GOTEST) -timeout 30m -skip "$(SLOW_TESTS)" $$(bash tests/run/test-packages unit-long)
 
 e2e-quick: need-go ## README and manuals line by line, nodes that die and are replaced, simulated enclaves
 	@$(GOTEST) -timeout 30m -skip "$(SLOW_TESTS)" $$(bash tests/run/test-packages e2e-quick)

@@ -91,7 +91,8 @@ func TestMakeTestNeedsNoLinterAndNoCompilerOfC(t *testing.T) {
 			t.Errorf("make test runs %s, which has %q", name, found)
 		}
 	}
-	fixture.SlicesEqual(t, stagesOf(t, "test-checks"), []string{"needs-cgo", "lint", "race-quick"})
+	fixture.SlicesEqual(t, stagesOf(t, "test-checks"),
+		[]string{"needs-cgo", "lint", "unit-long", "race-quick"})
 }
 
 // A test that is renamed would return to make test, and go test would not object.
