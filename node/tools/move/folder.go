@@ -36,6 +36,8 @@ const (
 	// bindFile has --bind by the new address. It concerns only this machine, and needs no vote.
 	bindFile  = founding.NodeDir + "/move-bind.json"
 	hintsFile = founding.NodeDir + "/ledger/" + catchup.SeatHintsName
+	// nodeCertFile has the key of the node's last start.
+	nodeCertFile = founding.NodeDir + "/nodecert.pem"
 )
 
 const (
@@ -117,7 +119,7 @@ func (f Folder) Prepare(ctx context.Context, urls []string, cert []byte) (Outcom
 	}
 	outcome, err := f.follow(state, probePlace)
 	if outcome.Trial != nil {
-		outcome.Trial.service = service
+		outcome.Trial.service, outcome.Trial.urls = service, urls
 	}
 	return outcome, err
 }

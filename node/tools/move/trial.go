@@ -6,11 +6,11 @@ package move
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"concordat/governance/tables"
 	"concordat/ledger/base/retry"
+	"concordat/ledger/keys"
 	"concordat/node/client"
 )
 
@@ -31,6 +31,7 @@ type Trial struct {
 	// tried is the configuration of this start, and other the one with the other address.
 	tried, other configuration
 	service      *client.Client
+	urls         []string // of the other nodes
 }
 
 // Await watches the node that was started for the trial. If the primary does not reach it, Await
@@ -39,14 +40,16 @@ type Trial struct {
 func (t *Trial) Await(ctx context.Context) (note string, err error) {
 	defer t.service.Close()
 	operator := t.folder.Operator()
-	for failures := 0; failures < trialFailures; {
+	for failures, at := 0, 0; failures < trialFailures; {
 		if retry.Sleep(ctx, trialInterval) != nil {
 			return "", nil
 		}
-		switch isOpen, isMissed, err := t.observe(ctx, operator); {
-		case err == nil && !isOpen:
+		switch isOpen, isMissed, err := t.observe(ctx, t.service.At(t.urls[at]), operator); {
+		case err != nil: // that node may be removed, or cut off from the primary
+			failures, at = 0, (at+1)%len(t.urls)
+		case !isOpen:
 			return "", nil
-		case err == nil && isMissed:
+		case isMissed:
 			failures++
 		default:
 			failures = 0
@@ -61,22 +64,44 @@ func (t *Trial) Await(ctx context.Context) (note string, err error) {
 }
 
 // observe reports whether the move is still open, and whether the primary fails to dial a node of
-// the operator that asks for a seat.
-func (t *Trial) observe(ctx context.Context, operator string) (isOpen, isMissed bool, err error) {
-	var state State
-	if err := t.service.GetJSON(ctx, "/node/network/vacant_seats", &state); err != nil {
+// the operator that asks for a seat. That is another machine's if this folder's node has the seat.
+func (t *Trial) observe(ctx context.Context, node *client.Client,
+	operator string) (isOpen, isMissed bool, err error) {
+	var lag struct {
+		Nodes []struct {
+			ID           string `json:"node_id"`
+			Operator     string
+			Status       tables.NodeStatus
+			Stopped      bool
+			Unreachable  bool
+			SilentMillis *int64 `json:"last_received_ms"`
+		}
+	}
+	// This comes first: a backup forwards it, and then the next read of the connection too.
+	if err := node.GetJSON(ctx, "/node/network/lag", &lag); err != nil {
 		return false, false, err
 	}
-	type node struct {
-		Operator     string
-		Unreachable  bool
-		SilentMillis *int64 `json:"last_received_ms"`
+	var state State
+	if err := node.GetJSON(ctx, "/node/network/vacant_seats", &state); err != nil {
+		return false, false, err
 	}
-	var lag struct{ Nodes []node }
-	err = t.service.GetJSON(ctx, "/node/network/lag", &lag)
+	own, hasSeat := t.folder.nodeID(), false
+	for _, n := range lag.Nodes {
+		if n.Operator == operator && n.SilentMillis != nil &&
+			*n.SilentMillis < askingTimeout.Milliseconds() {
+			isMissed = isMissed || n.Unreachable
+			hasSeat = hasSeat || n.ID == own && n.Status == tables.NodeTrusted && !n.Stopped
+		}
+	}
 	m := state.MoveOf(operator)
-	return m != nil && m.Move == t.move, slices.ContainsFunc(lag.Nodes, func(n node) bool {
-		return n.Operator == operator && n.Unreachable &&
-			n.SilentMillis != nil && *n.SilentMillis < askingTimeout.Milliseconds()
-	}), err
+	return m != nil && m.Move == t.move, isMissed && !hasSeat, nil
+}
+
+// nodeID returns the id that the node had at its last start, "" if the folder does not tell.
+func (f Folder) nodeID() string {
+	cert, err := keys.ParseCertPEM(f.read(nodeCertFile))
+	if err != nil {
+		return ""
+	}
+	return keys.CertKeyID(cert)
 }
