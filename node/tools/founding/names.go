@@ -55,10 +55,11 @@ func (a Addresses) HasNames(hosts []string) bool {
 	return a.WithNames(append(a.OtherNames(), hosts...)) == a
 }
 
-// InheritNames gives addresses without further names those of a seat, which may be nil. A node
-// takes a seat only with the names that it had, and clients go on using the load balancer.
+// InheritNames gives addresses the further names of a seat, which may be nil, unless they have one
+// that it lacks. A node takes a seat only with the names that it had, which after a move include
+// the old host, and clients go on using the load balancer.
 func (a Addresses) InheritNames(seat *Addresses) Addresses {
-	if a.otherNames != "" || seat == nil {
+	if seat == nil || !seat.HasNames(a.OtherNames()) {
 		return a
 	}
 	return a.WithNames(seat.OtherNames())

@@ -127,7 +127,7 @@ func (f *addressFlags) withSeat(at, seat *founding.Addresses) *founding.Addresse
 	case at != nil:
 		return new(at.InheritNames(seat))
 	case seat != nil && len(balancers) > 0:
-		return new(seat.WithNames(balancers))
+		return new(seat.WithNames(balancers).InheritNames(seat))
 	}
 	return seat
 }
