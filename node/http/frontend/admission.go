@@ -60,8 +60,8 @@ func (c *Context) tryAdmitCaller(gate *admission.Gate, size int) (admission.Perm
 	return gate.TryAdmitFor(c.budgetCaller(), size)
 }
 
-// admitWrite gets the permit for the transaction's writes, if that needs no wait.
-func (c *Context) admitWrite() error {
+// admitWrite gets the permit for the transaction's writes. Only a slow endpoint waits for it here.
+func (c *Context) admitWrite() (err error) {
 	gate, a := c.Frontend.cfg.Writes, &c.admission
 	if gate == nil {
 		return nil
@@ -76,11 +76,14 @@ func (c *Context) admitWrite() error {
 	if a.permit, ok = gate.TryAdmit(size); !ok {
 		a.permit, ok = c.tryAdmitCaller(gate, size)
 	}
-	if !ok {
-		a.wanted = size
-		return errAwaitsAdmission
+	switch {
+	case ok:
+	case c.Endpoint.Slow > 0: // a second run would hold its permit while the links stand idle
+		a.permit, err = c.awaitPermit(gate, size)
+	default:
+		a.wanted, err = size, errAwaitsAdmission
 	}
-	return nil
+	return err
 }
 
 // awaitWriteAdmission drops a run whose write was not admitted, and waits for its turn. After nil
