@@ -128,6 +128,7 @@ func (c *Core) observeAppendResponse(m *Message) (forRaft bool) {
 	}
 	f.acknowledge(m.GetIndex())
 	if p.State == tracker.StateProbe {
+		f.held = nil // raft makes them again
 		// Raft would take an acknowledgement of an earlier append for the response to its probe,
 		// and send all later ones again.
 		return m.GetIndex() >= f.sent

@@ -66,6 +66,18 @@ func TestOnlyLostEntriesAreSentAgain(t *testing.T) {
 	n.agree(t)
 }
 
+// An acknowledgement ends the probing before any probe has left.
+func TestHeldAppendsAreNotSentBesideTheirRepeats(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, func(c *Config) { c.MinWindow = 1 })
+	delivered := 0
+	n.hear = func(m *Message) { delivered += largeEntries(m) }
+	n.writeLarge(4)
+	n.nodes[1].core.Unreachable(3)
+	n.run()
+	fixture.Equal(t, delivered, 4)
+	n.agree(t)
+}
+
 func TestOnlyAppendsAndOffersKeepTheirOrder(t *testing.T) {
 	for kind := range raftpb.MessageType_name {
 		m := &Message{Type: raftpb.MessageType(kind).Enum(), Entries: []*raftpb.Entry{{}}}
