@@ -86,6 +86,7 @@ func TestBackupsWriteTheirOwnSnapshots(t *testing.T) {
 	old, notDue := j.node, last.Seqno
 	j.Kill(old)
 	j.node = j.Leader()
+	j.http.CloseIdleConnections() // a session ends with its view
 	grow(8)
 	path, _ = j.waitSnapshot(notDue)
 	for _, n := range j.Backups() {
@@ -128,6 +129,7 @@ func TestSnapshotsBesideTheLastRelease(t *testing.T) {
 	if j.node = j.Leader(); j.node == current {
 		t.Fatal("the new node leads again")
 	}
+	j.http.CloseIdleConnections() // a session ends with its view
 	before := service.Send(j, j.http, http.MethodDelete, j.node.URL+"/app/r/none", nil, "").TxID()
 	service.Wait(t, "the released primary makes a snapshot", func() bool {
 		j.write(count / 10) // in steps, because a backup copies only the newest
