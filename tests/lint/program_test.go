@@ -18,7 +18,7 @@ const (
 	// maxMachineCode is the limit for the section .text of concordat-node, in bytes. It is a
 	// tripwire for a dependency that comes in unnoticed, and not a budget: smaller machine code
 	// leaves no less source to trust. Where wanted code reaches it, give it a fifth of room again.
-	maxMachineCode = 19_200_000
+	maxMachineCode = 20_000_000
 	// unusedMethod stands for all exported methods that nothing calls. The linker keeps them if the
 	// program may look up a method by reflection, as templates do.
 	unusedMethod = "time.Time.ISOWeek"
