@@ -12,8 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"golang.org/x/net/http2"
-
 	"concordat/tests/fixture"
 )
 
@@ -82,13 +80,14 @@ func TestTransfersNeedARateAndNoTotalTime(t *testing.T) {
 			defer emptyPools()
 			synctest.Test(t, func(t *testing.T) {
 				nc := overThinLink(t, c.isHTTP2, c.bytesPerSecond, responseBytes)
-				var transport http.RoundTripper = &http.Transport{
+				transport := &http.Transport{
 					DialContext: func(context.Context, string, string) (net.Conn, error) {
 						return nc, nil
 					},
 				}
 				if c.isHTTP2 {
-					transport = fixture.Must(new(http2.Transport).NewClientConn(nc))(t)
+					transport.Protocols = new(http.Protocols)
+					transport.Protocols.SetUnencryptedHTTP2(true)
 				}
 				body := strings.NewReader(strings.Repeat("x", c.requestBytes))
 				request := fixture.Must(http.NewRequest("POST", "http://node.test/", body))(t)
