@@ -114,7 +114,7 @@ var knownSeeds = map[string]int{
 	"a node that is not where it says":                     88,
 	"code that no living node runs":                        120,
 	"while the service is recovered":                       6,
-	"one use too many":                                     291,
+	"one use too many":                                     84,
 	"a second change before the first is committed":        21,
 }
 

@@ -28,6 +28,13 @@ const timeScale = 10
 // drawDisaster.
 func drawAutoReplace(seed uint64) bool { return rand.New(rand.NewPCG(seed, 17)).IntN(2) == 0 }
 
+// singleUseExtension is how long a rule for one use stays in force after the faults have ended.
+const singleUseExtension = 40 * electionTimeout
+
+// hasSingleUseRule selects the runs in which members at first allow only one replacement. Other
+// runs seldom have a dead node while their rule is used up.
+func hasSingleUseRule(seed uint64) bool { return seed%10 == 4 }
+
 // newerCode is allowed to join, and at first no node runs it.
 const newerCode = "newer"
 
@@ -46,6 +53,10 @@ func (w *world) runGovernance(l *node) bool {
 	use, _, _ := tables.Replaced.Get(tx)
 	since, _ := tx.Map(tables.NodesReplacement).Version(tables.Z8)
 	switch used := use.Rule == since && use.Used >= rule.Uses; {
+	case w.singleUseRule && w.now < w.length+singleUseExtension:
+		return !ruled && w.applyProposal(l, tx, func(tx *kv.Tx) error {
+			return w.putReplacementRule(tx, 1, 1)
+		})
 	case w.healing:
 		return rule.Uses != finalRuleUses && w.applyProposal(l, tx, func(tx *kv.Tx) error {
 			return w.putReplacementRule(tx, finalRuleUses, 1)

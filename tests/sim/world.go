@@ -49,11 +49,12 @@ type world struct {
 	failed         error // the first failure of a checker
 	// disasterAt is when all machines fail; 0 for never. origin is the last entry before the
 	// service was created, or recovered.
-	disasterAt  time.Duration
-	links       *linkPlan // nil for a network without connections
-	autoReplace bool      // new nodes take the seats of dead ones, by the members' rule
-	origin      ledger.TxID
-	runningNode *node // the node of the running event
+	disasterAt    time.Duration
+	links         *linkPlan // nil for a network without connections
+	autoReplace   bool      // new nodes take the seats of dead ones, by the members' rule
+	singleUseRule bool
+	origin        ledger.TxID
+	runningNode   *node // the node of the running event
 
 	nodes    []*node // all nodes so far, in order of their start
 	byID     map[uint64]*node
@@ -109,6 +110,7 @@ func newWorld(seed uint64, trace func(string)) *world {
 	}
 	w.runPlan = drawPlan(w.rng)
 	w.disasterAt, w.autoReplace = drawDisaster(seed, w.length), drawAutoReplace(seed)
+	w.singleUseRule = hasSingleUseRule(seed)
 	w.history.init()
 	w.links, w.net.arrived, w.net.links = drawLinks(seed), map[[2]int]int{}, map[[2]int]*link{}
 	w.reference = newReferenceLedger(&w.runPlan, &w.sealed)
