@@ -58,6 +58,21 @@ type fetchAttempts struct {
 	// fetched has the entries that an interrupted fetch got; nil for none. They are committed, so
 	// the next fetch goes on after them, whichever peer and leader it has.
 	fetched *fetchBuffer
+	// spoiled says that fetched entries were wrong. From then on no peer continues the entries of
+	// another, since one with damaged files would spoil them in each of its turns.
+	spoiled bool
+}
+
+// recordFailure decides what the next fetch keeps. A peer that has brought entries is asked again.
+func (a *fetchAttempts) recordFailure(interrupted bool, hadBytes int) {
+	if !interrupted {
+		a.fetched, a.spoiled = nil, true
+	} else if !a.fetched.refused && len(a.fetched.entries) > hadBytes {
+		return
+	}
+	if a.failed++; a.spoiled {
+		a.fetched = nil
+	}
 }
 
 // bufferFor returns the buffer into which a fetch continues.
@@ -79,6 +94,7 @@ func (r *Replica) fetchPending(a *fetchAttempts) error {
 		}
 		peer := r.pickFetchPeer(f, a.failed)
 		buf := a.bufferFor(f, r.cfg.FetchBytes)
+		had := len(buf.entries)
 		err := r.fetchGap(buf, peer)
 		interrupted := err != nil
 		if errors.Is(err, errGapTooLarge) {
@@ -96,9 +112,7 @@ func (r *Replica) fetchPending(a *fetchAttempts) error {
 		if err == nil {
 			*a = fetchAttempts{}
 		} else if !errors.Is(err, core.ErrStale) {
-			if a.failed++; !interrupted { // the entries may be the fault
-				a.fetched = nil
-			}
+			a.recordFailure(interrupted, had)
 			r.log.Warn("entries that this node lacks could not be fetched; it asks again",
 				"peer", peer, "first", f.From, "last", f.To.Last.Seqno, "err", err)
 			r.withCore(func(c *core.Core) { c.FetchFailed(f) })

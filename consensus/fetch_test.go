@@ -151,6 +151,36 @@ func TestAnInterruptedFetchResumes(t *testing.T) {
 	})
 }
 
+// The primary sends a damaged piece and then fails, so another peer continues after wrong bytes.
+// That peer's connection breaks now and then.
+func TestAResumedFetchGetsRidOfWrongBytes(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, shrinkTail)
+		m, primary := c.lagFollower(30), c.primary().id
+		pieces, damaged := 0, false
+		c.net.set(func() {
+			c.net.corrupt = func(entries []byte) (_ []byte, err error) {
+				c.net.set(func() {
+					switch {
+					case c.net.fetchedFrom != primary:
+						if pieces, damaged = pieces+1, false; pieces%3 == 0 {
+							err = errors.New("the connection was lost")
+						}
+					case damaged:
+						err = errors.New("the file cannot be read")
+					default:
+						entries[len(entries)-1], damaged = entries[len(entries)-1]^1, true
+					}
+				})
+				return entries, err
+			}
+		})
+		c.net.isolate(m.id, false)
+		time.Sleep(time.Minute) // each attempt waits for another offer
+		c.expectAgreement()
+	})
+}
+
 // A node does not wait for ever for a peer that sends nothing, but it waits for a slow one. The log
 // shows the progress.
 func TestFetchIdleTimeout(t *testing.T) {

@@ -29,6 +29,8 @@ type network struct {
 	forged   int
 	appended map[uint64]int // bytes of entries that came to each node in messages
 	fetches  int            // number of fetched pieces of ledger
+	// fetchedFrom is the peer of the last piece.
+	fetchedFrom uint64
 	// hang is the number of further fetches that get nothing, slow the time for each piece.
 	hang int
 	slow time.Duration
@@ -174,7 +176,7 @@ func (s testTransport) Fetch(ctx context.Context, peer uint64, first, last ledge
 		s.mu.Lock()
 		from, cut, corrupt := s.nodes[peer],
 			s.cut[[2]uint64{s.id, peer}] || s.cut[[2]uint64{peer, s.id}], s.corrupt
-		s.fetches++
+		s.fetches, s.fetchedFrom = s.fetches+1, peer
 		s.hang--
 		hang, slow := s.hang >= 0, s.slow
 		s.mu.Unlock()
