@@ -105,7 +105,7 @@ var knownSeeds = map[string]int{
 	"install without a look":                               17,
 	"read behind a question that was asked before":         82,
 	"tell what an election commits":                        786,
-	"a vote for who does not know that the change is over": 57,
+	"a vote for who does not know that the change is over": 59,
 	"let who waits wait for the bucket":                    5,
 	"do not look again when somebody begins to wait":       8,
 	"wait for a token, and then for the crowd":             40,
@@ -115,7 +115,7 @@ var knownSeeds = map[string]int{
 	"code that no living node runs":                        120,
 	"while the service is recovered":                       6,
 	"one use too many":                                     84,
-	"a second change before the first is committed":        21,
+	"a second change before the first is committed":        20,
 }
 
 // TestMutations proves that the seeds find bugs.
