@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"concordat/consensus/core"
+	"concordat/consensus/health"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/kv"
@@ -178,6 +179,9 @@ type Config struct {
 	// Congested reports that this node has no memory for further entries; nil for never. A follower
 	// then lets those that come wait in their connection.
 	Congested func() bool
+	// Ages returns the ages of unfinished work outside the replica; nil for none. It is called at
+	// each tick, and must wait for nothing.
+	Ages func() health.Ages
 	// Tick is Raft's tick; ElectionTick and HeartbeatTick are numbers of ticks.
 	Tick                        time.Duration
 	ElectionTick, HeartbeatTick int
@@ -249,6 +253,11 @@ const (
 	MaxFetchBytes = 512 << 20
 	// DefaultTick with the core's ElectionTick gives elections of one or two seconds.
 	DefaultTick = 100 * time.Millisecond
+
+	// minStallTimeout leaves a healthy disk time for a slow sync, and peers time to tell each other
+	// of theirs, which they do each second. minStallTicks lets every second tick be lost.
+	minStallTimeout = 2 * time.Second
+	minStallTicks   = 24
 )
 
 func (c Config) withDefaults() Config {
@@ -281,7 +290,7 @@ func (r *Replica) coreConfig() core.Config {
 	c := r.cfg
 	out := core.Config{
 		ID: c.ID, Origin: c.Origin, State: c.Store, Secrets: secretChain{c.Secrets, c.Announced},
-		ReadSegment: r.readSegment, Nodes: c.Nodes,
+		Nodes: c.Nodes, StallTimeout: c.stallTimeout(),
 		ChunkSize: c.ChunkSize, SnapshotTxCount: c.SnapshotTxCount, SigTxCount: c.SigTxCount,
 		SigDelay: c.SigDelay,
 		SigRate:  c.SigRate, SigBurst: c.SigBurst, TailBytes: c.TailBytes,
@@ -301,15 +310,8 @@ func (r *Replica) coreConfig() core.Config {
 	return out
 }
 
-// readSegment reads entries from files for raft. It runs under the lock, and only for a follower
-// that needs entries no longer in memory.
-func (r *Replica) readSegment(first ledger.Seqno, count int) ([]byte, error) {
-	last := first + uint64(count) - 1
-	b, to, err := r.disk.Ledger.ReadRun(first, last, MaxTxBytes+core.SegmentBytes)
-	for err == nil && to < last { // the rest is in the next file
-		var more []byte
-		more, to, err = r.disk.Ledger.ReadRun(to+1, last, MaxTxBytes+core.SegmentBytes)
-		b = append(b, more...)
-	}
-	return b, err
+// stallTimeout returns the age of unfinished work above which a part of a node is stalled. It is
+// consensus.election_timeout, of which raft's own timeout is three quarters.
+func (c Config) stallTimeout() time.Duration {
+	return max(time.Duration(c.ElectionTick)*c.Tick*4/3, minStallTicks*c.Tick, minStallTimeout)
 }

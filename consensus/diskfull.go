@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"context"
 	"time"
 
 	"concordat/consensus/core"
@@ -36,21 +35,7 @@ func (r *Replica) waitForDiskSpace(err error) (retry bool) {
 	case <-r.quit:
 		return false
 	}
-	r.transferIfDiskLags()
 	return true
-}
-
-// transferIfDiskLags lets another node lead if the service goes on without this node's disk, that
-// is, if entries are committed that are not on it. When all disks are full nothing is committed,
-// and this node goes on leading: an election needs disks too.
-func (r *Replica) transferIfDiskLags() {
-	at := r.Committed().Seqno
-	if at < r.disk.Ledger.Next() || at <= r.lastTransferAt || !r.CanReplicate() {
-		return
-	}
-	r.lastTransferAt = at
-	r.log.Warn("other nodes have room for the ledger: this node lets one of them lead")
-	r.tryTransfer(context.Background())
 }
 
 // backlogBytes returns the bytes that wait for the append goroutine.

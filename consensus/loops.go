@@ -18,11 +18,14 @@ func (r *Replica) startGoroutines() {
 	r.startGoroutine("consensus-cosigner", func() { r.runCosigner(requests, responses) })
 	r.startGoroutine("consensus-append", r.runAppend)
 	r.startGoroutine("consensus-notify", r.runNotify)
+	role := r.state.Load().role
+	r.startGoroutine("consensus-log", func() { r.runLog(role) })
 	if r.cfg.Transport == nil {
 		return
 	}
 	r.startGoroutine("consensus-send", r.runSend)
 	r.startGoroutine("consensus-fetch", r.runFetch)
+	r.startGoroutine("consensus-read", r.runRead)
 	for range r.cfg.Verifiers {
 		r.startGoroutine("consensus-verify", r.runVerify)
 	}
@@ -62,7 +65,7 @@ func (r *Replica) runClock() {
 		case <-timer.C:
 			r.withCore(func(c *core.Core) { c.Wake(r.now()) })
 		case <-ticker.C:
-			r.withCore(func(c *core.Core) { c.Tick(r.now()) })
+			r.tick()
 		}
 	}
 }
@@ -197,30 +200,37 @@ func (r *Replica) runNotify() {
 			return
 		case <-r.wakeNotify:
 		}
-		var dueSnapshots []SnapshotDue
-		var group *Group
-		r.withCore(func(c *core.Core) {
-			dueSnapshots, r.mu.dueSnapshots = r.mu.dueSnapshots, nil
-			if r.mu.groupChanged {
-				r.mu.groupChanged, group = false, new(c.Group())
-			}
-		})
-		if group != nil && r.cfg.OnGroup != nil {
-			r.cfg.OnGroup(*group)
+		r.notifying.Time(func() { notified = r.runCallbacks(notified) })
+	}
+}
+
+// runCallbacks reports a new group, the commits after notified, and due snapshots. It returns the
+// newest commit that it has reported.
+func (r *Replica) runCallbacks(notified ledger.TxID) ledger.TxID {
+	var dueSnapshots []SnapshotDue
+	var group *Group
+	r.withCore(func(c *core.Core) {
+		dueSnapshots, r.mu.dueSnapshots = r.mu.dueSnapshots, nil
+		if r.mu.groupChanged {
+			r.mu.groupChanged, group = false, new(c.Group())
 		}
-		if to := r.Committed(); to.Seqno > notified.Seqno {
-			notified = to
-			r.onCommit.Lock()
-			fs := r.onCommit.fs
-			r.onCommit.Unlock()
-			for _, f := range fs {
-				f(to)
-			}
-		}
-		for _, d := range dueSnapshots {
-			r.cfg.OnSnapshotDue(d)
+	})
+	if group != nil && r.cfg.OnGroup != nil {
+		r.cfg.OnGroup(*group)
+	}
+	if to := r.Committed(); to.Seqno > notified.Seqno {
+		notified = to
+		r.onCommit.Lock()
+		fs := r.onCommit.fs
+		r.onCommit.Unlock()
+		for _, f := range fs {
+			f(to)
 		}
 	}
+	for _, d := range dueSnapshots {
+		r.cfg.OnSnapshotDue(d)
+	}
+	return notified
 }
 
 // stopWithError stops the replica permanently, since its disk, its signer or its state cannot be

@@ -30,6 +30,10 @@ func (r *Replica) dispatchPeerEffects(e *core.Effects) {
 		r.mu.fetch = e.Fetch
 		notify(r.wakeFetch)
 	}
+	if len(e.Reads) > 0 {
+		r.mu.reads = append(r.mu.reads, e.Reads...)
+		notify(r.wakeRead)
+	}
 	r.mu.verify = append(r.mu.verify, e.Verify...)
 	if !r.mu.writing && len(r.mu.diskQueue) == 0 {
 		r.wakeVerifiers()
@@ -60,6 +64,39 @@ func (r *Replica) runSend() {
 			r.cfg.Transport.Send(out)
 		}
 	}
+}
+
+// runRead reads entries from the ledger files for peers that lag.
+func (r *Replica) runRead() {
+	for {
+		select {
+		case <-r.quit:
+			return
+		case <-r.wakeRead:
+		}
+		var jobs []*core.ReadJob
+		r.withCore(func(*core.Core) { jobs, r.mu.reads = r.mu.reads, nil })
+		for _, j := range jobs {
+			var err error
+			r.reading.Time(func() { err = j.Run(r.readSegment) })
+			r.withCore(func(c *core.Core) { c.Read(j) })
+			if err != nil {
+				r.log.Warn("this node cannot read entries that another one lacks; that node will fetch them", "err", err)
+			}
+		}
+	}
+}
+
+// readSegment implements core.SegmentReader.
+func (r *Replica) readSegment(first ledger.Seqno, count int) ([]byte, error) {
+	last := first + uint64(count) - 1
+	b, to, err := r.disk.Ledger.ReadRun(first, last, MaxTxBytes+core.SegmentBytes)
+	for err == nil && to < last { // the rest is in the next file
+		var more []byte
+		more, to, err = r.disk.Ledger.ReadRun(to+1, last, MaxTxBytes+core.SegmentBytes)
+		b = append(b, more...)
+	}
+	return b, err
 }
 
 // runVerify checks signatures that the primary made. Acknowledgements do not wait for it, but this
@@ -102,7 +139,11 @@ func (r *Replica) Receive(m *Message) error {
 	if m.GetType() == raftpb.MsgApp && r.cfg.Congested != nil && r.cfg.Congested() {
 		// Entries wait, since the leader would send dropped ones again. Empty appends are dropped:
 		// leaders of 0.4.0 and earlier send them on the connection of the heartbeats.
-		if len(m.GetEntries()) == 0 || !r.awaitMemory() {
+		hasMemory := false
+		if len(m.GetEntries()) > 0 {
+			r.congestion.Time(func() { hasMemory = r.awaitMemory() })
+		}
+		if !hasMemory {
 			return nil
 		}
 	}

@@ -46,6 +46,7 @@ type Replica struct {
 		submitsSinceClock int             // submissions since the last check of the clock
 		outbox            []*Message      // for the sender, in order
 		verify            []*core.VerifyJob
+		reads             []*core.ReadJob
 		fetch             *core.Fetch   // for the fetcher: the last request
 		groupChanged      bool          // for the notifier: the voters have changed
 		sample            latencySample // for the meter
@@ -58,10 +59,16 @@ type Replica struct {
 	congestedAppends atomic.Uint64
 
 	// state has the values that readers need without the lock.
-	state atomic.Pointer[publishedState]
+	state  atomic.Pointer[publishedState]
+	health atomic.Pointer[Health]
+
+	// The work of the shell that can stall: a read of the ledger files, the callbacks of a commit,
+	// and an append that waits for memory.
+	reading, notifying, congestion Stopwatch
 
 	wakeAppend, wakeSigner, wakeNotify chan struct{}
 	wakeSend, wakeFetch, wakeVerify    chan struct{}
+	wakeRead, wakeLog                  chan struct{}
 	wakeClock                          chan time.Duration
 	onCommit                           struct {
 		sync.Mutex
@@ -70,14 +77,11 @@ type Replica struct {
 
 	started  atomic.Bool // Start has succeeded: from now on the node waits when the disk is full
 	diskFull atomic.Bool // the node is waiting for space
-	// lastTransferAt is the commit point when this node last tried to let another one lead. Only
-	// the append goroutine uses it.
-	lastTransferAt ledger.Seqno
-	leaving        atomic.Bool // RefuseLeadership was called
-	stopping       atomic.Bool
-	quit           chan struct{} // closed to end the goroutines
-	running        sync.WaitGroup
-	end            struct {
+	leaving  atomic.Bool // RefuseLeadership was called
+	stopping atomic.Bool
+	quit     chan struct{} // closed to end the goroutines
+	running  sync.WaitGroup
+	end      struct {
 		sync.Once
 		done chan struct{}
 		err  error // set before done is closed
@@ -118,8 +122,9 @@ func Start(cfg Config) (*Replica, error) {
 	r := &Replica{
 		cfg: cfg, log: cfg.Log, now: cfg.Now,
 		wakeAppend: make(chan struct{}, 1), wakeSigner: make(chan struct{}, 1),
-		wakeNotify: make(chan struct{}, 1),
-		wakeSend:   make(chan struct{}, 1), wakeFetch: make(chan struct{}, 1),
+		wakeNotify: make(chan struct{}, 1), wakeLog: make(chan struct{}, 1),
+		wakeRead: make(chan struct{}, 1),
+		wakeSend: make(chan struct{}, 1), wakeFetch: make(chan struct{}, 1),
 		wakeVerify: make(chan struct{}, cfg.Verifiers),
 		wakeClock:  make(chan time.Duration, 1), quit: make(chan struct{}),
 	}
@@ -134,6 +139,7 @@ func Start(cfg Config) (*Replica, error) {
 	}
 	r.mu.core = c
 	r.state.Store(&publishedState{committed: c.Committed(), role: c.Role()})
+	r.publishHealth(c)
 	r.mu.groupChanged = true
 	r.startGoroutines()
 	notify(r.wakeNotify)
@@ -285,9 +291,8 @@ func (r *Replica) dispatchEffects() (done []chan struct{}) {
 func (r *Replica) publishState(e *core.Effects) (changed chan struct{}) {
 	s := &publishedState{committed: r.mu.core.Committed(), role: r.mu.core.Role()}
 	before := r.state.Swap(s).role
-	if e.RoleChanged && (before.Name != s.role.Name || before.View != s.role.View) {
-		r.log.Info("consensus role", "role", s.role.Name, "view", s.role.View,
-			"committed", s.committed.String())
+	if e.RoleChanged {
+		notify(r.wakeLog)
 	}
 	r.reportRoleAndLatency(before, s.role)
 	notify(r.wakeNotify)

@@ -182,7 +182,7 @@ func (n *Node) replicaConfig(c *config.Node, secrets *secret.Chain) consensus.Co
 		Transport: n.cluster, Verifier: &membership.Signatures{Service: n.serviceCert.Load()},
 		Nodes: cluster.Changes, CaughtUp: n.cluster.CanVote,
 		Announced: n.rekeys.Announced, OnGroup: n.cluster.OnGroupChange, Meter: &n.measured,
-		FetchBytes: int(n.budget.Plan.CatchUp), Congested: n.isCongested,
+		FetchBytes: int(n.budget.Plan.CatchUp), Congested: n.isCongested, Ages: n.workAges,
 		Tick: tick, HeartbeatTick: heartbeat, ElectionTick: election,
 	}
 }

@@ -99,7 +99,8 @@ type Node struct {
 	server    *server.Server
 	measured  endpoints.LedgerMetrics
 	// disks watches the free space of the disks, and says whose writes to refuse.
-	disks *capacity.Monitor
+	disks        *capacity.Monitor
+	folderProbes folderProbes
 	// recovery is this node's part in the recovery of a service.
 	recovery *recovery.Recovery
 	// secretSealer seals ledger secrets for this machine; nil if that is not configured.
@@ -280,6 +281,7 @@ func (n *Node) startReplica(origin consensus.Origin, files *chunk.Writer,
 	}
 	n.secretSealer.Wake() // a service that this node made has its first secret now
 	n.goBackground(n.disks.Run)
+	n.startFolderProbes()
 	n.goBackground(n.cluster.Run)
 	n.goBackground(func(ctx context.Context) {
 		n.recovery.AwaitProvenTables(ctx)

@@ -34,9 +34,10 @@ func (n operatorView) SelfSignedCertPEM() string { return *n.certificates.selfSi
 // Evidence implements operator.Node.
 func (n operatorView) Evidence() *attest.Evidence { return n.id.evidence }
 
-// Ready implements operator.Node. A node without a primary would serve old state.
+// Ready implements operator.Node. A node without a primary would serve old state, and so would a
+// stalled one.
 func (n operatorView) Ready(actor string) bool {
-	return n.certificates.endorsed.Load() && !n.cluster.IsIsolated() &&
+	return n.certificates.endorsed.Load() && !n.cluster.IsIsolated() && !n.cluster.IsStalled() &&
 		(actor != "app" || n.appOpen.Load())
 }
 

@@ -33,7 +33,6 @@ func (noState) Commit(ledger.Seqno)                {}
 func BenchmarkTransaction(b *testing.B) {
 	s := newHarness(b, func(c *Config) {
 		c.State, c.SigRate, c.Trace, c.TailBytes = noState{}, -1, nil, 1<<20
-		c.ReadSegment = func(ledger.Seqno, int) ([]byte, error) { return nil, nil }
 	})
 	s.elect()
 	ws := ledger.WriteSet{{
@@ -109,7 +108,6 @@ func BenchmarkReplicate(b *testing.B) {
 	for _, id := range ids {
 		nodes[id] = newHarness(b, func(c *Config) {
 			c.ID, c.Voters, c.SigRate, c.Trace, c.TailBytes = id, ids, -1, nil, 1<<20
-			c.ReadSegment = func(ledger.Seqno, int) ([]byte, error) { return nil, nil }
 		})
 	}
 	spent := map[string]time.Duration{}

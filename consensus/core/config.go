@@ -53,10 +53,6 @@ type State interface {
 	Commit(to ledger.Seqno)
 }
 
-// SegmentReader reads segments that are no longer in memory from the ledger files: the bytes of
-// count entries from seqno first on. They are not authenticated.
-type SegmentReader func(first ledger.Seqno, count int) ([]byte, error)
-
 // Limits with their reasons. Config can set all except those of raft.
 const (
 	// SegmentTx and SegmentBytes close a segment even if the signer is busy. Under full load
@@ -99,6 +95,8 @@ const (
 	// ElectionTick and HeartbeatTick are numbers of ticks.
 	ElectionTick  = 10
 	HeartbeatTick = 1
+	// StallTimeout is the default of consensus.election_timeout.
+	StallTimeout = 5 * time.Second
 
 	firstView         = 2
 	maxSizePerMsg     = 1 << 20
@@ -116,8 +114,6 @@ type Config struct {
 	Origin  Origin
 	State   State
 	Secrets Secrets
-	// ReadSegment reads segments that are no longer in memory; nil if there are none.
-	ReadSegment SegmentReader
 	// Nodes returns the nodes to which a write set gives a vote, or from which it removes one; nil
 	// if no write set does. It is called for every transaction and must be fast.
 	Nodes func(ledger.WriteSet) []NodeChange
@@ -152,6 +148,9 @@ type Config struct {
 	MinWindow      int
 
 	ElectionTick, HeartbeatTick int
+	// StallTimeout is the age of unfinished work above which a part of a node is stalled. It must
+	// be that of 24 ticks or more.
+	StallTimeout time.Duration
 
 	// Trace is called for each step of a segment's life; nil for none.
 	Trace func(SegmentEvent)
@@ -177,6 +176,7 @@ func (c Config) withDefaults() Config {
 	c.MinWindow = orDefault(c.MinWindow, MinWindow)
 	c.ElectionTick = orDefault(c.ElectionTick, ElectionTick)
 	c.HeartbeatTick = orDefault(c.HeartbeatTick, HeartbeatTick)
+	c.StallTimeout = orDefault(c.StallTimeout, StallTimeout)
 	return c
 }
 

@@ -3,8 +3,8 @@
 // It owns sequencing, segments, the Merkle tree, the policy of signing, the raft log and its roles,
 // the group, views, and the commit index. It has no clock, randomness, file, socket, lock or
 // goroutine. Package consensus and the simulator (tests/sim) call its methods one at a time and
-// carry out the Effects of each call. Only Slot.Seal and SignJob.Seal run outside. They are pure
-// functions, and their inputs do not change meanwhile.
+// carry out the Effects of each call. Only Slot.Seal, SignJob.Seal and ReadJob.Run run outside.
+// Their inputs do not change meanwhile.
 //
 // DESIGN.md in the parent folder defines the words: a segment is a sequence of ledger entries that
 // ends with a signature transaction and is one raft entry.
@@ -21,6 +21,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"concordat/consensus/health"
 	"concordat/ledger"
 	"concordat/ledger/merkle"
 )
@@ -75,6 +76,9 @@ type Core struct {
 	// Times in ticks: when each peer was last heard from, and was last offered a pointer snapshot.
 	ticks                  uint64
 	lastHeard, lastOffered map[uint64]uint64
+
+	health healthState
+	lead   leadState
 
 	// The round trip to each peer, and as a leader that to the nearest quorum.
 	roundTrips      map[uint64]time.Duration
@@ -139,6 +143,7 @@ func New(cfg Config) (*Core, error) {
 		reads: map[uint64]*readRequest{}, firstRead: 1,
 		flows: map[uint64]*appendFlow{}, roundTrips: map[uint64]time.Duration{},
 	}
+	c.health.peers = map[uint64]*peerHealth{}
 	c.tip = o.Mark()
 	c.tip.Rotation.ChunkSize = cfg.ChunkSize
 	c.appliedMark = c.tip
@@ -182,6 +187,8 @@ func (c *Core) Tick(now time.Duration) {
 	c.tickFlows()
 	c.tickRoundTrips()
 	c.processReady()
+	c.tickHealth(now)
+	c.tickLead()
 	c.Wake(now)
 }
 
@@ -190,6 +197,7 @@ func (c *Core) Tick(now time.Duration) {
 func (c *Core) Appended(a *Append) {
 	c.log.markStable(a.seq, c.setEntryPhase)
 	c.pruneUnwritten(a.seq)
+	c.health.appendsDone = a.seq
 	for _, m := range a.responses {
 		if m.GetTo() == c.cfg.ID {
 			_ = c.rawNode.Step(m) // raft ignores responses of a past term
@@ -226,7 +234,7 @@ func (c *Core) handleReady(rd raft.Ready) {
 	if rd.SoftState != nil {
 		c.effects.RoleChanged = true
 		if c.leader != rd.SoftState.Lead {
-			c.leader = rd.SoftState.Lead
+			c.leader, c.health.finding = rd.SoftState.Lead, health.Stall{}
 			c.failUnconfirmedReads()
 		}
 	}
@@ -247,7 +255,7 @@ func (c *Core) routeMessage(m *Message, job *Append) {
 	case raft.LocalAppendThread:
 		if len(m.GetResponses()) > 0 || len(m.GetEntries()) > 0 {
 			job.responses = m.GetResponses()
-			c.effects.Appends = append(c.effects.Appends, job)
+			c.requestAppend(job)
 		}
 	case raft.LocalApplyThread:
 		c.applyConfChanges(m)
@@ -256,6 +264,10 @@ func (c *Core) routeMessage(m *Message, job *Append) {
 		case raftpb.MsgApp:
 			c.sendAppend(m)
 			return
+		case raftpb.MsgPreVote:
+			if !c.mayStand() {
+				return
+			}
 		case raftpb.MsgSnap:
 			c.lastOffered[m.GetTo()] = c.ticks
 			delete(c.flows, m.GetTo())
@@ -348,6 +360,7 @@ func (c *Core) stepDownIfDeposed() {
 	c.leadTerm, c.pipeline, c.proposed, c.holdUntil, c.transfer = 0, nil, nil, 0, nil
 	c.freeSegments = nil // a slot of a dropped segment may still be being sealed
 	clear(c.flows)
+	c.endLead()
 	c.rollbackToTip()
 	c.failRootWaiters()
 	c.effects.RoleChanged = true

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -237,7 +238,7 @@ func TestOldSegmentsAreReadBackForRaft(t *testing.T) {
 		files[n], _ = s.core.Entry(n)
 	}
 	l.cfg.TailBytes = 1
-	l.cfg.ReadSegment = func(first ledger.Seqno, count int) (b []byte, err error) {
+	read := func(first ledger.Seqno, count int) (b []byte, err error) {
 		for n := first; n < first+uint64(count); n++ {
 			b = append(b, files[n]...)
 		}
@@ -248,14 +249,20 @@ func TestOldSegmentsAreReadBackForRaft(t *testing.T) {
 		t.Fatalf("%d bytes are kept", l.tailBytes)
 	}
 	entries := fixture.Must(l.Entries(1, l.lastIndex()+1, 1<<30))(t)
+	job := &ReadJob{secrets: l.cfg.Secrets, entries: slices.Clone(entries)}
+	fixture.Check(t, job.Run(read))
 	var got []byte
-	for i, e := range entries {
+	for i, e := range job.entries {
 		got = append(got, e.GetData()...)
 		if e.GetIndex() != uint64(i)+1 || e.GetTerm() != 2 {
 			t.Errorf("entry %d: index %d, term %d", i, e.GetIndex(), e.GetTerm())
 		}
 	}
 	fixture.SlicesEqual(t, got, want, "the log read back is another")
+	files[3][len(files[3])-1] ^= 1
+	if job = (&ReadJob{secrets: l.cfg.Secrets, entries: entries}); job.Run(read) == nil {
+		t.Error("a changed entry is read back")
+	}
 	if one, err := l.Entries(1, l.lastIndex()+1, 0); err != nil || len(one) != 1 {
 		t.Errorf("at least one entry is due whatever its size: %d, %v", len(one), err)
 	}

@@ -22,6 +22,8 @@ type Effects struct {
 	Sign *SignJob
 	// Verify goes to the verifiers, which may work at the same time.
 	Verify []*VerifyJob
+	// Reads go to the goroutine that reads the ledger files.
+	Reads []*ReadJob
 	// Fetch goes to the goroutine that fetches entries from peers.
 	Fetch *Fetch
 	// Committed is the new commit point if it changed.
@@ -70,5 +72,5 @@ func (c *Core) HasNoEffects() bool {
 	o := &c.effects
 	return o.Sign == nil && o.WakeAt == 0 && len(o.Appends) == 0 && o.Committed.IsZero() &&
 		len(o.Done) == 0 && len(o.Messages) == 0 && !o.RoleChanged && len(o.Snapshots) == 0 &&
-		len(o.Verify) == 0 && o.Fetch == nil && !o.GroupChanged
+		len(o.Verify) == 0 && len(o.Reads) == 0 && o.Fetch == nil && !o.GroupChanged
 }

@@ -2,7 +2,6 @@ package core
 
 import (
 	"bytes"
-	"errors"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -181,12 +180,8 @@ func TestAStartingPointWithoutNewEntries(t *testing.T) {
 // A missing or unreadable ledger file does not depose the leader. A node that needs its entries
 // gets a starting point, as for entries that are no longer in the log.
 func TestAFileThatCannotBeReadBack(t *testing.T) {
-	n := nodes(t, 3, func(c *Config) {
-		c.TailBytes = 1
-		c.ReadSegment = func(ledger.Seqno, int) ([]byte, error) {
-			return nil, errors.New("no such file")
-		}
-	})
+	n := nodes(t, 3, func(c *Config) { c.TailBytes = 1 })
+	n.nodes[1].held["files"] = true
 	n.partitionNode(3)
 	for range 4 {
 		n.writeAndDeliver(1, 1)

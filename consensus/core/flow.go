@@ -25,8 +25,10 @@ type appendFlow struct {
 	// unacked are the appends with entries that left and are not acknowledged, oldest first.
 	unacked      []sentAppend
 	unackedBytes int
-	// held are the appends that wait for room in the window, oldest first.
+	// held are the appends that wait for room in the window or for a read, oldest first.
 	held []*Message
+	// reading means that a ReadJob for one of them is under way.
+	reading bool
 	// recentBytes is a decaying sum of acknowledged bytes: what the link has lately carried.
 	recentBytes int
 	// The commit index that the peer can learn from the appends so far, and the tick of the last.
@@ -57,7 +59,9 @@ func (c *Core) sendAppend(m *Message) {
 	if s := c.rawNode.BasicStatus(); !ok || s.RaftState != raft.StateLeader ||
 		s.GetTerm() != m.GetTerm() {
 		// Since raft made the append, the peer has left the group or this node has stepped down.
-		c.effects.Messages = append(c.effects.Messages, m)
+		if !hasStub(m) {
+			c.effects.Messages = append(c.effects.Messages, m)
+		}
 		return
 	}
 	f := c.flows[peer]
@@ -99,6 +103,10 @@ func (c *Core) sendEmptyAppend(peer uint64, f *appendFlow, atLeast uint64) {
 func (c *Core) releaseAppends(f *appendFlow) {
 	for len(f.held) > 0 && f.unackedBytes < c.cfg.MinWindow+f.recentBytes {
 		m, bytes := f.held[0], 0
+		if hasStub(m) {
+			c.requestRead(f)
+			return
+		}
 		f.held[0], f.held = nil, f.held[1:]
 		for _, e := range m.GetEntries() {
 			bytes += len(e.GetData())

@@ -201,7 +201,7 @@ func (c *Core) Install(f *Fetch, entries []byte) error {
 			entries: entries, first: f.From, count: len(list), appendSeq: job.seq,
 		})
 	}
-	c.effects.Appends = append(c.effects.Appends, job)
+	c.requestAppend(job)
 	c.installing = &f.To
 	_ = c.rawNode.Step(f.message)
 	// Not earlier: raft would find the point in the log, and install nothing.

@@ -84,10 +84,13 @@ func (c *Core) admitChange(changes []NodeChange, caughtUp func(uint64) bool) err
 		return refusal.ErrReconfiguring
 	}
 	after := votersAfter(c.voters, changes)
-	live := 0
+	live, counts := 0, c.isWorking
+	if !c.isQuorum(c.isWorking) {
+		counts = c.isAlive // the service depends on sick nodes now, and the change may be the cure
+	}
 	var missing []string
 	for _, id := range after {
-		if c.isAlive(id) || !slices.Contains(c.voters, id) && (caughtUp == nil || caughtUp(id)) {
+		if counts(id) || !slices.Contains(c.voters, id) && (caughtUp == nil || caughtUp(id)) {
 			live++
 		} else {
 			missing = append(missing, fmt.Sprintf("%016x", id))

@@ -37,6 +37,7 @@ type harness struct {
 	jobs    []*SignJob
 	appends []*Append
 	verify  []*VerifyJob
+	reads   []*ReadJob
 	fetch   *Fetch
 	sent    []*Message
 	wake    time.Duration
@@ -69,6 +70,7 @@ func (s *harness) takeEffects() {
 		e := s.core.TakeEffects()
 		s.appends = append(s.appends, e.Appends...)
 		s.verify = append(s.verify, e.Verify...)
+		s.reads = append(s.reads, e.Reads...)
 		s.sent = append(s.sent, e.Messages...)
 		if e.Fetch != nil {
 			s.say("to fetch: %d to %d from node %d", e.Fetch.From,

@@ -27,6 +27,9 @@ func (c *Core) Step(m *Message) error {
 	if m.GetType() == raftpb.MsgTimeoutNow && m.GetFrom() != c.rawNode.BasicStatus().Lead {
 		return nil // of a former leader
 	}
+	if m.GetType() == raftpb.MsgTimeoutNow && c.health.own.Stall.Disables() {
+		return nil // the leader has not heard of the stall yet
+	}
 	if m.GetType() == raftpb.MsgSnap {
 		return c.handleSnapshotOffer(m)
 	}

@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
 
+	"concordat/consensus/health"
 	"concordat/ledger"
 )
 
@@ -43,7 +44,7 @@ func (c *Core) Transfer(to uint64) {
 	c.processReady()
 }
 
-// CanTransfer reports whether another voter was heard from recently, so that it could lead.
+// CanTransfer reports whether another voter could lead, and is willing to.
 func (c *Core) CanTransfer() bool { return c.leadTerm != 0 && c.bestSuccessor() != 0 }
 
 // isDraining reports whether sequencing has stopped: the node stops, transfers the leadership, or
@@ -89,15 +90,22 @@ func (c *Core) isFullyCommitted() bool {
 	return c.AllCommitted() && c.commitIndex == c.log.lastIndex()
 }
 
-// bestSuccessor returns the voter with the longest log among those heard from recently.
-func (c *Core) bestSuccessor() (best uint64) {
+// bestSuccessor returns the voter with the longest log among those that may lead; 0 for none.
+func (c *Core) bestSuccessor() uint64 { return c.longestLog(health.Report.MayLead) }
+
+// longestLog returns the voter with the longest log among the live ones whose report qualifies.
+// One on standby comes last.
+func (c *Core) longestLog(qualifies func(health.Report) bool) (best uint64) {
 	var most uint64
+	bestIsStandby := true
 	c.eachPeer(func(p PeerStatus, match uint64) {
-		if !c.isAlive(p.ID) || !containsID(c.voters, p.ID) {
+		r := c.reportOn(p.ID)
+		if !c.isAlive(p.ID) || !containsID(c.voters, p.ID) || !qualifies(r) || match == 0 ||
+			r.Standby && !bestIsStandby {
 			return
 		}
-		if match > most || match == most && p.ID < best {
-			best, most = p.ID, match
+		if r.Standby != bestIsStandby || match > most || match == most && p.ID < best {
+			best, most, bestIsStandby = p.ID, match, r.Standby
 		}
 	})
 	return best

@@ -23,7 +23,9 @@ type segRef struct {
 	size  int // as counted in pendingBytes
 	phase Phase
 
-	appendSeq uint64 // the Append that writes it
+	appendSeq    uint64 // the Append that writes it
+	evictedBytes int    // the size of entry when memory dropped it
+	unreadable   bool   // the ledger files do not have it as it was written
 
 	// Fields that are used until commit.
 	awaited      int // transactions that clients wait for
@@ -109,7 +111,7 @@ func (l *segmentLog) compact(commit uint64, phase func(*segRef, Phase)) {
 			continue // there are few, and they have more than a segment
 		}
 		l.tailBytes -= len(r.entry.GetData())
-		r.entry, r.data = nil, nil
+		r.entry, r.data, r.evictedBytes = nil, nil, proto.Size(r.entry)
 		phase(r, InChunk)
 	}
 	drop := len(l.refs) - l.cfg.MaxLogSegments
@@ -243,7 +245,8 @@ func (l *segmentLog) Term(i uint64) (uint64, error) {
 	return l.entryAt(i).term, nil
 }
 
-// Entries implements raft.Storage: from memory, or from the ledger files.
+// Entries implements raft.Storage, from memory alone: a segment that memory has dropped is a stub
+// (read.go). Raft applies none of those, and only sends them.
 func (l *segmentLog) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	if lo <= l.baseIndex {
 		return nil, raft.ErrCompacted
@@ -254,61 +257,22 @@ func (l *segmentLog) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	var out []*raftpb.Entry
 	var size uint64
 	for i := lo; i < hi; i++ {
-		e, err := l.loadEntry(l.entryAt(i))
-		if err != nil {
-			return nil, err
+		r := l.entryAt(i)
+		e, bytes := r.entry, r.evictedBytes
+		switch {
+		case r.unreadable:
+			return nil, raft.ErrCompacted // with ErrUnavailable raft would panic
+		case e == nil:
+			e = stubOf(r)
+		default:
+			bytes = proto.Size(e)
 		}
-		if size += uint64(proto.Size(e)); size > maxSize && len(out) > 0 {
+		if size += uint64(bytes); size > maxSize && len(out) > 0 {
 			break
 		}
 		out = append(out, e)
 	}
 	return out, nil
-}
-
-// loadEntry returns an entry, from memory or from the files. For raft, an unreadable entry counts
-// as dropped: a node that needs it gets a pointer snapshot instead.
-func (l *segmentLog) loadEntry(r *segRef) (*raftpb.Entry, error) {
-	if r.entry != nil {
-		return r.entry, nil
-	}
-	e := &raftpb.Entry{
-		Term: proto.Uint64(r.term), Index: proto.Uint64(r.index), Type: raftpb.EntryNormal.Enum(),
-	}
-	if r.count == 0 {
-		return e, nil
-	}
-	if l.cfg.ReadSegment == nil {
-		return nil, raft.ErrCompacted
-	}
-	b, err := l.cfg.ReadSegment(r.first, r.count)
-	if err != nil || !l.isAuthentic(r, b) {
-		return nil, raft.ErrCompacted // with ErrUnavailable raft would panic
-	}
-	e.Data = append(
-		appendSegmentHeader(make([]byte, 0, segmentHeaderSize+len(b)), r.first, r.count), b...)
-	return e, nil
-}
-
-// isAuthentic checks the tags of entries from the files. A follower would refuse changed ones,
-// again and again.
-func (l *segmentLog) isAuthentic(r *segRef, b []byte) bool {
-	for s := r.first; s <= r.lastSeqno(); s++ {
-		raw, rest, err := ledger.Cut(b)
-		if err != nil {
-			return false
-		}
-		e, err := ledger.ParseEntry(raw)
-		key, ok := l.cfg.Secrets.At(s)
-		if err != nil || !ok || e.ID() != (ledger.TxID{View: r.term, Seqno: s}) {
-			return false
-		}
-		if _, err := key.Open(e); err != nil {
-			return false
-		}
-		b = rest
-	}
-	return len(b) == 0
 }
 
 // Snapshot implements raft.Storage. It returns a pointer snapshot: a Descriptor in place of a

@@ -3,6 +3,7 @@ package core
 import (
 	"bytes"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"maps"
 	mrand "math/rand/v2"
@@ -76,9 +77,6 @@ func (n *network) add(id uint64, change func(*Config)) *member {
 	m := &member{id: id, held: map[string]bool{}}
 	m.harness = newHarness(n.t, func(c *Config) {
 		c.ID, c.SigRate, c.Nodes = id, -1, nodeChanges
-		c.ReadSegment = func(first ledger.Seqno, count int) ([]byte, error) {
-			return m.files.read(first, first+uint64(count)-1), nil
-		}
 		c.Trace = func(e SegmentEvent) {
 			if e.To == Held && e.First > m.told || e.To == Discarded && e.Last != 0 ||
 				e.To == RolledBack {
@@ -132,10 +130,25 @@ func (m *member) work() bool {
 		m.ackAppends(1)
 	case len(m.verify) > 0 && !m.held["verify"]:
 		m.finishVerification()
+	case len(m.reads) > 0 && !m.held["read"]:
+		m.finishRead()
 	default:
 		return false
 	}
 	return true
+}
+
+func (m *member) finishRead() {
+	j := m.reads[0]
+	m.reads = m.reads[1:]
+	_ = j.Run(func(first ledger.Seqno, count int) ([]byte, error) {
+		if m.held["files"] {
+			return nil, errors.New("no such file")
+		}
+		return m.files.read(first, first+uint64(count)-1), nil
+	})
+	m.core.Read(j)
+	m.takeEffects()
 }
 
 func (m *member) printRole() {

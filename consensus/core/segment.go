@@ -209,6 +209,11 @@ func appendSegmentHeader(dst []byte, first ledger.Seqno, count int) []byte {
 	return binary.LittleEndian.AppendUint64(dst, first)
 }
 
+// parseSegmentHeader returns the numbers in a header that this node has made.
+func parseSegmentHeader(b []byte) (first ledger.Seqno, count int) {
+	return binary.LittleEndian.Uint64(b[8:]), int(binary.LittleEndian.Uint32(b[4:]))
+}
+
 // parsedSegment has the parts of a raft entry's data.
 type parsedSegment struct {
 	first   ledger.Seqno

@@ -34,6 +34,7 @@ type SignJob struct {
 	leaves []ledger.Digest
 	peaks  *merkle.Frontier
 	seg    *segment
+	number uint64 // counts from 1
 
 	entry  []byte
 	leaf   ledger.Digest
@@ -137,13 +138,15 @@ func (c *Core) requestSignature(seg *segment) {
 	if seg.rotation.Due() || seg.forceChunk || seg.snapshotDue {
 		j.flags = ledger.FlagChunkAfter
 	}
-	c.effects.Sign = j
+	c.health.signsRequested++
+	c.effects.Sign, j.number = j, c.health.signsRequested
 }
 
 // Signed completes a sealed job, and proposes its segment. It ignores one whose segment was dropped
 // meanwhile.
 func (c *Core) Signed(j *SignJob) {
 	seg := j.seg
+	c.health.signsDone = max(c.health.signsDone, j.number)
 	if seg.phase != Signing {
 		return
 	}

@@ -177,6 +177,7 @@ func New(cfg Config) (*Cluster, error) {
 				r.ObserveRoundTrip(to, d)
 			}
 		},
+		LinkAge: c.observeLink, Notice: c.noticeFor, OnNotice: c.observeNotice,
 		Dialed: c.refusals.recordDial,
 		Serve:  peerServer{c}.streamHandlers(),
 		ServeUnary: map[peer.Kind]peer.UnaryHandler{

@@ -34,10 +34,11 @@ func (c *Cluster) CheckQuorum(ctx context.Context) error {
 	return nil
 }
 
-// countStaying counts the other voters that answer and do not stop, up to enough.
+// countStaying counts the other voters that answer, keep up and do not stop, up to enough.
 func (c *Cluster) countStaying(ctx context.Context, voters []string, enough int) (staying int) {
 	ctx, timer := silence.WithTimeout(ctx, quorumCheckTimeout)
 	defer timer.Stop()
+	known := c.cfg.Ledger().Health().Peers // the primary finds stalls of older nodes too
 	stays := make(chan bool, len(voters))
 	for _, id := range voters {
 		go func() { // ends with ctx
@@ -45,8 +46,8 @@ func (c *Cluster) countStaying(ctx context.Context, voters []string, enough int)
 				stays <- false
 				return
 			}
-			stopping, err := c.pingNode(ctx, id, c.manager.CallOnce)
-			stays <- err == nil && !stopping
+			unfit, err := c.pingNode(ctx, id, c.manager.CallOnce)
+			stays <- err == nil && !unfit && !known[peer.RaftID(id)].Stall.Disables()
 		}()
 	}
 	for i := 0; i < len(voters) && staying < enough; i++ {
@@ -71,8 +72,9 @@ func (c *Channels) Ping(ctx context.Context, nodeID string) error {
 // unaryCall is a method of peer.Manager that returns a whole response.
 type unaryCall func(context.Context, peer.Address, peer.Kind, []byte) ([]byte, error)
 
+// pingNode reports whether a node stops or is stalled.
 func (c *Channels) pingNode(ctx context.Context, nodeID string,
-	call unaryCall) (stopping bool, err error) {
+	call unaryCall) (unfit bool, err error) {
 	a, ok := c.findAddress(nodeID)
 	if !ok {
 		return false, channel.ErrUnknown
@@ -86,7 +88,7 @@ func (c *Channels) pingNode(ctx context.Context, nodeID string,
 
 func (c *Channels) handlePing(context.Context, *channel.Remote, peer.Level,
 	[]byte) ([]byte, error) {
-	if c.stopping.Load() {
+	if c.stopping.Load() || c.IsStalled() {
 		return []byte{1}, nil
 	}
 	return nil, nil

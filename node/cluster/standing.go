@@ -27,7 +27,7 @@ func (c *Cluster) Standing() membership.ConsensusStatus {
 	g := r.Group()
 	s := membership.ConsensusStatus{
 		View: r.Term(), Leadership: leaderships[r.Role()], Voters: toNodeIDs(list, g.Voters),
-		Outgoing: toNodeIDs(list, g.Outgoing), Since: list.Since,
+		Outgoing: toNodeIDs(list, g.Outgoing), Since: list.Since, Health: r.Health(),
 	}
 	if s.Leadership == "" {
 		s.Leadership = membership.NoLeadership
@@ -38,7 +38,7 @@ func (c *Cluster) Standing() membership.ConsensusStatus {
 			voting[id] = true
 			s.Peers = append(s.Peers, membership.PeerProgress{
 				NodeID: id, Seqno: p.Match, Silent: time.Duration(p.SilentTicks) * c.cfg.Tick,
-				Stopped: slices.Contains(stopped, id),
+				Stopped: slices.Contains(stopped, id), Report: s.Health.Peers[p.ID],
 			})
 		}
 	}
@@ -55,16 +55,17 @@ func (c *Cluster) Standing() membership.ConsensusStatus {
 }
 
 // Seen returns what previews of proposals need to know about nodes. Only the primary knows which
-// nodes answer.
+// nodes answer and keep up.
 func (c *Cluster) Seen() preview.Nodes {
 	seen := preview.Nodes{Now: c.cfg.Now()}
 	var known bool
 	if seen.Primary, known = c.PrimaryID(); !known || seen.Primary != c.selfID() {
 		return seen
 	}
-	seen.Live = map[string]bool{c.selfID(): true}
-	for _, p := range c.Standing().Peers {
-		seen.Live[p.NodeID] = p.Silent < c.cfg.ElectionTimeout
+	s := c.Standing()
+	seen.Live = map[string]bool{c.selfID(): !s.Health.Own.Stall.Disables()}
+	for _, p := range s.Peers {
+		seen.Live[p.NodeID] = p.Silent < c.cfg.ElectionTimeout && !p.Report.Stall.Disables()
 	}
 	return seen
 }

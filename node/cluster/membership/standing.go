@@ -3,6 +3,8 @@ package membership
 import (
 	"time"
 
+	"concordat/consensus/core"
+	"concordat/consensus/health"
 	"concordat/ledger"
 )
 
@@ -31,6 +33,8 @@ type ConsensusStatus struct {
 	// Peers is how far others are: on a primary all that vote, and on every node those
 	// that reported how far they are while their members do not trust them yet.
 	Peers []PeerProgress
+	// Health is the node's judgement of itself, of the other voters, and of commits.
+	Health core.Health
 }
 
 // PeerProgress is how far another node is.
@@ -40,6 +44,7 @@ type PeerProgress struct {
 	Silent           time.Duration // since it was last heard from
 	Stopped          bool          // it said that it has stopped
 	IneligibleReason string        // why it gets no seat, see Replacer
+	Report           health.Report // of a voter: whether it keeps up
 	Unreachable      bool          // that reason is a failed dial, see Reachability
 }
 

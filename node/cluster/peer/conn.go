@@ -17,6 +17,9 @@ type admittedConn struct {
 	level       atomic.Uint32
 	abortReason atomic.Int32              // why it was aborted, plus one
 	muxServer   atomic.Pointer[muxServer] // once it is a mux that this node serves
+	// Of an accepted bulk connection: see progress.go.
+	progress   atomic.Uint64
+	delivering atomic.Bool
 }
 
 func (l *admittedConn) remote() *channel.Remote { return l.conn.Remote() }

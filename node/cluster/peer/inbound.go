@@ -68,6 +68,8 @@ func (m *Manager) serveConn(nc net.Conn, leave func()) {
 func (m *Manager) receiveLoop(l *admittedConn) error {
 	if l.remote().Purpose == purposeUrgent {
 		l.conn.SetWriteTimeout(m.limits.PingTimeout)
+	} else {
+		l.countReceived()
 	}
 	for {
 		if err := m.armPingDeadline(l); err != nil {
@@ -99,13 +101,26 @@ func (m *Manager) handleMessage(l *admittedConn, kind byte, payload []byte) erro
 	case kind == wireRaft && m.cfg.Deliver != nil:
 		return m.deliverRaft(l, payload)
 	case kind == wirePing && l.remote().Purpose == purposeUrgent:
-		if err := l.conn.Write(wirePong, nil); err != nil {
-			return err
-		}
-		return l.conn.Flush()
+		return m.handlePing(l, payload)
+	case kind == wireProbe && l.remote().Purpose == purposeBulk:
+		return nil
 	}
 	m.metrics.Drop(channel.ReasonMalformed)
 	return fmt.Errorf("a message of kind %#x is not for this connection", kind)
+}
+
+func (m *Manager) handlePing(l *admittedConn, notice []byte) error {
+	nodeID := l.remote().NodeID
+	if err := l.conn.Write(wirePong, m.bulkProgress(nodeID)); err != nil {
+		return err
+	}
+	if err := l.conn.Flush(); err != nil {
+		return err
+	}
+	if from, ok := m.raftID(nodeID); ok && m.cfg.OnNotice != nil {
+		m.cfg.OnNotice(from, notice)
+	}
+	return nil
 }
 
 func (m *Manager) deliverRaft(l *admittedConn, payload []byte) error {
@@ -116,7 +131,9 @@ func (m *Manager) deliverRaft(l *admittedConn, payload []byte) error {
 	}
 	m.counts.received.Add(1)
 	m.counts.receivedBytes.Add(uint64(len(payload)))
+	l.delivering.Store(true)
 	err := m.cfg.Deliver(from, payload)
+	l.delivering.Store(false)
 	if errors.Is(err, channel.ErrUnknown) {
 		m.metrics.Drop(channel.ReasonUnknown)
 		return nil

@@ -18,12 +18,13 @@ const (
 // Kinds of messages inside a channel.
 const (
 	wireRaft    byte = 1 + iota // a Raft message
-	wirePing                    // are you there
-	wirePong                    // yes
+	wirePing                    // are you there; it carries Config.Notice
+	wirePong                    // yes; see progress.go
 	wireRequest                 // kind of the call, request
 	wirePiece                   // a piece of the response
 	wireEnd                     // the response is complete
 	wireError                   // the response ends with an error; its text
+	wireProbe                   // padding, on a bulk connection
 )
 
 const (

@@ -64,7 +64,7 @@ const (
 	KindModel Kind = 14
 	// request: the same; response: one byte if this node has a good copy, else nothing
 	KindHasModel Kind = 15
-	KindPing     Kind = 16 // response: one byte if this node is about to stop, else nothing
+	KindPing     Kind = 16 // response: one byte if this node stops or is stalled, else nothing
 	KindStopped  Kind = 17 // the caller has stopped, and gives up its seat
 	// request: the caller's published address; response: why no channel opens there, else nothing
 	KindDialBack Kind = 18
@@ -150,6 +150,13 @@ type Config struct {
 	// RoundTrip, if set, is called after each response to a ping, with the shortest recent round
 	// trip to that node. It must not block for long.
 	RoundTrip func(to uint64, d time.Duration)
+	// LinkAge, if set, is called after each response to a ping, with the time for which that node
+	// has got none of the bytes of the bulk connection. It gets 0 when the responses end.
+	LinkAge func(to uint64, age time.Duration)
+	// Notice, if set, returns a few bytes that a ping carries to a node. OnNotice gets them there.
+	// Neither may block for long.
+	Notice   func(to uint64) []byte
+	OnNotice func(from uint64, notice []byte)
 	// Dialed, if set, is called after each attempt to connect to a peer for its Raft messages. It
 	// must not block.
 	Dialed     func(nodeID string, err error)

@@ -53,6 +53,7 @@ type sendQueue struct {
 	purpose   byte
 	limits    queueLimits
 	ready     chan struct{} // something is queued, or was lost
+	probe     chan struct{} // of a bulk queue: the connection is to carry a probe
 	lastError string        // the last log line; owned by connectLoop
 	sibling   *sendQueue    // of an urgent queue: the bulk one, which shares its path
 	current   atomic.Pointer[admittedConn]
@@ -65,7 +66,10 @@ type sendQueue struct {
 }
 
 func newSendQueue(m *Manager, to Address, purpose byte, b queueLimits) *sendQueue {
-	return &sendQueue{m: m, to: to, purpose: purpose, limits: b, ready: make(chan struct{}, 1)}
+	return &sendQueue{
+		m: m, to: to, purpose: purpose, limits: b, ready: make(chan struct{}, 1),
+		probe: make(chan struct{}, 1),
+	}
 }
 
 // push queues a message. When the queue is full, an urgent queue drops the oldest messages, because
@@ -192,6 +196,9 @@ func (q *sendQueue) sendOver(ctx context.Context, link *admittedConn) error {
 	err := p.sendLoop(ctx)
 	_ = link.conn.Close()
 	<-p.readerDone
+	if q.purpose == purposeUrgent {
+		q.reportLinkAge(0)
+	}
 	if p.readErr != nil && (errors.Is(err, errPeerClosed) || errors.Is(err, net.ErrClosed)) {
 		err = p.readErr // it names the cause
 	}
@@ -217,6 +224,7 @@ type queueSender struct {
 	link       *admittedConn
 	pingedAt   atomic.Pointer[time.Time] // nil unless a ping is on its way
 	roundTrips []time.Duration           // of the last pings; owned by readPongs
+	monitor    linkMonitor               // likewise
 	readerDone chan struct{}             // readPongs has ended
 	readErr    error                     // the reason; read it after readerDone
 }
@@ -227,7 +235,7 @@ func (s *queueSender) readPongs() {
 	defer close(s.readerDone)
 	defer func() { _ = s.link.conn.Close() }()
 	for {
-		kind, _, err := s.link.conn.Read()
+		kind, payload, err := s.link.conn.Read()
 		if err != nil {
 			s.readErr = err
 			return
@@ -242,6 +250,7 @@ func (s *queueSender) readPongs() {
 		}
 		if pingedAt := s.pingedAt.Swap(nil); pingedAt != nil {
 			s.recordPong(*pingedAt)
+			s.recordProgress(payload)
 		}
 	}
 }
@@ -286,6 +295,10 @@ func (s *queueSender) sendLoop(ctx context.Context) error {
 			if err := s.sendPing(); err != nil {
 				return err
 			}
+		case <-s.queue.probe:
+			if err := s.sendProbe(); err != nil {
+				return err
+			}
 		case <-more:
 		}
 	}
@@ -316,6 +329,10 @@ func (s *queueSender) sendBatch(batch [][]byte) error {
 // sendPing sends a ping. Without pings it would take minutes to notice a path that drops all
 // packets, and minutes more to use it again after it has healed.
 func (s *queueSender) sendPing() error {
+	var notice []byte
+	if q := s.queue; q.m.cfg.Notice != nil {
+		notice = q.m.cfg.Notice(q.to.RaftID)
+	}
 	now := time.Now()
 	if !s.pingedAt.CompareAndSwap(nil, &now) {
 		return nil // readPongs waits for the response
@@ -324,7 +341,7 @@ func (s *queueSender) sendPing() error {
 	if err := s.link.conn.SetReadDeadline(deadline); err != nil {
 		return err
 	}
-	if err := s.link.conn.Write(wirePing, nil); err != nil {
+	if err := s.link.conn.Write(wirePing, notice); err != nil {
 		return err
 	}
 	return s.link.conn.Flush()

@@ -1,0 +1,120 @@
+package core
+
+import (
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"concordat/consensus/health"
+)
+
+// This file keeps a node that is sick or on standby from leading (DESIGN.md, Health).
+
+// lastResortAfterElectionTimeouts is the number of election timeouts without a leader after which
+// any node stands for election. It may have the only log that can win, or all may be sick.
+const lastResortAfterElectionTimeouts = 4
+
+// leadState is the state of the rules in this file.
+type leadState struct {
+	leaderlessTicks int
+	// nextHandOver is the tick before which a leader on standby does not try again.
+	nextHandOver uint64
+	// givingWayFor is the stalled part of a leader that gives way; 0 while it does not. The leader
+	// steps down at stepDownAt, by the health clock.
+	givingWayFor health.Part
+	stepDownAt   time.Duration
+}
+
+// SetStandby says whether the operator keeps this node from leading.
+func (c *Core) SetStandby(standby bool) { c.health.own.Standby, c.lead.nextHandOver = standby, 0 }
+
+// mayStand reports whether this node may ask for votes.
+func (c *Core) mayStand() bool {
+	return c.health.own.MayLead() ||
+		c.lead.leaderlessTicks > lastResortAfterElectionTimeouts*c.cfg.ElectionTick
+}
+
+// tickLead lets a leader that should not lead hand over.
+func (c *Core) tickLead() {
+	l := &c.lead
+	if l.leaderlessTicks++; c.leader != raft.None {
+		l.leaderlessTicks = 0
+	}
+	if c.leadTerm == 0 {
+		return
+	}
+	if successor := c.reliefSuccessor(); successor != 0 {
+		c.giveWay(successor)
+		return
+	}
+	l.givingWayFor = 0
+	if c.health.own.Standby && c.ticks >= l.nextHandOver && c.CanTransfer() {
+		// A transfer that fails stops writes for an election timeout.
+		l.nextHandOver = c.ticks + lastResortAfterElectionTimeouts*uint64(c.cfg.ElectionTick)
+		c.Transfer(0)
+	}
+}
+
+// reliefSuccessor returns the node to which this leader gives way. It returns 0 if the leader is
+// well, or if the service would be no better off under another node.
+func (c *Core) reliefSuccessor() uint64 {
+	h := &c.health
+	stall := h.own.Stall
+	if !stall.Disables() {
+		return 0
+	}
+	// Disks that are equally slow stall one after the other. So the others must have shown that
+	// theirs are faster.
+	if stall.Part == health.Disk && c.log.stableTo < c.log.lastIndex() &&
+		h.unstableAge < c.cfg.StallTimeout/2 {
+		return 0
+	}
+	// This node votes and acknowledges as a backup, unless that needs its stalled disk.
+	if !c.isQuorum(func(id uint64) bool {
+		return c.isWorking(id) || id == c.cfg.ID && stall.Part != health.Disk
+	}) {
+		return 0
+	}
+	return c.longestLog(func(r health.Report) bool { return !r.Stall.Disables() && !r.Probation })
+}
+
+// giveWay tries a transfer, which loses no transaction, and steps down if that does not succeed
+// soon. A transfer needs signatures and the link, so a stall of those leaves it no time.
+func (c *Core) giveWay(successor uint64) {
+	l, now := &c.lead, c.health.clock.Now
+	if l.givingWayFor == 0 {
+		l.givingWayFor, l.stepDownAt = c.health.own.Stall.Part, now
+		if l.givingWayFor != health.Signing && l.givingWayFor != health.Link {
+			l.stepDownAt += c.cfg.StallTimeout / 2
+			c.Transfer(successor)
+		}
+	}
+	if c.leadTerm != 0 && now >= l.stepDownAt {
+		c.stepDown(successor)
+	}
+}
+
+// stepDown ends this node's lead with one small message, which asks the successor to campaign at
+// once. If that is lost, the others elect a leader as after a crash. Raft has no call for stepping
+// down, so it is told of the next view, as by a candidate that then loses.
+func (c *Core) stepDown(successor uint64) {
+	c.effects.Messages = append(c.effects.Messages, &Message{
+		Type: raftpb.MsgTimeoutNow.Enum(), From: &c.cfg.ID, To: &successor,
+		Term: proto.Uint64(c.leadTerm),
+	})
+	_ = c.rawNode.Step(&Message{
+		Type: raftpb.MsgAppResp.Enum(), From: &successor, To: &c.cfg.ID,
+		Term: proto.Uint64(c.leadTerm + 1),
+	})
+	c.processReady()
+}
+
+// endLead records that this node has stopped leading.
+func (c *Core) endLead() {
+	if part := c.lead.givingWayFor; part != 0 {
+		c.health.probation.GaveWay(c.health.clock.Now, part, c.cfg.StallTimeout)
+	}
+	c.lead = leadState{}
+}

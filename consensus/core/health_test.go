@@ -1,0 +1,238 @@
+package core
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"concordat/consensus/health"
+	"concordat/ledger/refusal"
+	"concordat/tests/fixture"
+)
+
+// stallTicks are the ticks of a network in a StallTimeout.
+const stallTicks = int(StallTimeout / (100 * time.Millisecond))
+
+// pass lets time pass, with the notices that pings carry.
+func (n *network) pass(ticks int) {
+	for range ticks {
+		n.tick(1, 0)
+		for _, from := range n.ids() {
+			for _, to := range n.ids() {
+				if from != to && !n.cut[[2]uint64{from, to}] {
+					n.nodes[to].core.ObserveNotice(from, n.nodes[from].core.NoticeFor(to))
+				}
+			}
+		}
+	}
+}
+
+func (n *network) stallFlush(id uint64) {
+	n.nodes[id].core.ObserveAges(health.Ages{health.Flush: time.Hour})
+}
+
+func (n *network) expectStall(at, of uint64, want health.Part) {
+	n.t.Helper()
+	h := n.nodes[at].core.Health()
+	got := h.Peers[of]
+	if at == of {
+		got = h.Own
+	}
+	fixture.Equal(n.t, got.Stall.Part, want, "what node", at, "knows of node", of)
+}
+
+func TestAPrimaryWithAFrozenDiskGivesWayAndLosesNothing(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.nodes[1].held["disk"] = true
+	n.writeAndDeliver(1, 3)
+	written := n.nodes[1].core.Last()
+	n.pass(stallTicks)
+	fixture.Equal(t, n.leader(), 1, "the primary before the timeout")
+	n.pass(5)
+	fixture.Equal(t, n.leader(), 2, "the primary after it")
+	fixture.Equal(t, n.nodes[2].core.TxStatus(written), StatusCommitted)
+	n.expectStall(2, 1, health.Disk)
+	n.expectStall(3, 1, health.Disk)
+	n.nodes[1].held["disk"] = false
+	n.pass(3)
+	n.expectStall(2, 1, 0)
+	n.agree(t)
+}
+
+func TestAPrimaryWithAStuckSignerStepsDown(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.nodes[1].held["sign"] = true
+	n.write(1, 1)
+	n.pass(stallTicks + 3)
+	fixture.Equal(t, n.leader(), 2, "the primary")
+	n.pass(3 * stallTicks)
+	n.expectStall(2, 1, health.Signing) // although its segment is gone
+}
+
+func TestDisksThatAreAllSlowDeposeNoPrimary(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
+	for _, m := range n.nodes {
+		m.held["disk"] = true
+	}
+	n.write(1, 1)
+	n.tick(2*stallTicks, 0) // without notices, as if the backups had got the entry late
+	n.expectStall(1, 1, health.Disk)
+	fixture.Equal(t, n.leader(), 1, "the primary")
+	if wait := n.nodes[1].core.Health().CommitWait; wait < StallTimeout {
+		t.Errorf("the write has waited for %v", wait)
+	}
+	for _, m := range n.nodes {
+		m.held["disk"] = false
+	}
+	n.run()
+	n.pass(2)
+	if h := n.nodes[1].core.Health(); h.CommitWait != 0 || h.LastCommitWait < StallTimeout {
+		t.Errorf("after the commit: %+v", h)
+	}
+}
+
+func TestALargeEntryGetsTimeOnTheDisk(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.nodes[1].held["disk"] = true
+	value := strings.Repeat("x", 3*minDiskBytesPerSecond)
+	fixture.Must(n.nodes[1].submit("m", "large", value, Request{}))(t)
+	n.run()
+	n.nodes[1].core.ObserveAges(health.Ages{})
+	for range stallTicks + 25 {
+		n.nodes[1].now += 1e8
+		n.nodes[1].core.tickHealth(n.nodes[1].now)
+	}
+	n.expectStall(1, 1, 0)
+	for range 10 {
+		n.nodes[1].now += 1e8
+		n.nodes[1].core.tickHealth(n.nodes[1].now)
+	}
+	n.expectStall(1, 1, health.Disk)
+}
+
+func TestOnePauseOfTheProcessIsNoStall(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.nodes[1].held["disk"] = true
+	n.write(1, 1)
+	n.pass(2)
+	n.nodes[1].now += time.Minute
+	n.stallFlush(1)
+	n.pass(1)
+	n.expectStall(1, 1, 0)
+}
+
+func TestASickPrimaryStaysIfTheOthersAreNoQuorum(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.partitionNode(3)
+	n.nodes[1].core.ObserveAges(health.Ages{health.Disk: time.Hour})
+	n.pass(2 * stallTicks)
+	fixture.Equal(t, n.leader(), 1, "the primary")
+	clear(n.cut)
+	n.pass(ElectionTick)
+	if n.leader() == 1 {
+		t.Error("the primary stays although the third node is back")
+	}
+}
+
+func TestAStuckLinkIsBlamedOnTheRightEnd(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.pass(1)
+	n.nodes[1].core.ObserveLink(3, 2*StallTimeout)
+	n.pass(2)
+	n.expectStall(1, 1, 0)
+	n.expectStall(1, 3, health.Link)
+	n.expectStall(3, 3, health.Link) // by the primary's word
+	n.nodes[1].core.ObserveLink(3, 0)
+	n.pass(2)
+	n.expectStall(3, 3, 0)
+
+	n.nodes[1].core.ObserveLink(2, 2*StallTimeout)
+	n.nodes[1].core.ObserveLink(3, 2*StallTimeout)
+	n.pass(2)
+	fixture.Equal(t, n.leader(), 2, "the primary")
+	n.expectStall(2, 1, health.Link)
+	n.expectStall(2, 3, 0)
+}
+
+// A node of release 0.4.0 sends no notices.
+func TestABackupThatStoresNothingLags(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.nodes[3].held["disk"] = true
+	n.writeAndDeliver(1, 1)
+	n.tick(stallTicks+3, 0)
+	n.expectStall(1, 3, health.Replication)
+	n.expectStall(1, 2, 0)
+	remove := []NodeChange{{ID: 2}}
+	if err := n.nodes[1].core.admitChange(remove, nil); !errors.Is(err, refusal.ErrWouldStall) {
+		t.Errorf("the only backup that works may be retired: %v", err)
+	}
+	fixture.Check(t, n.nodes[1].core.admitChange([]NodeChange{{ID: 3}}, nil))
+}
+
+func TestSickNodesCanStillChangeTheGroup(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
+	for _, id := range n.ids() {
+		n.stallFlush(id)
+	}
+	n.pass(2 * stallTicks)
+	fixture.Equal(t, n.leader(), 1, "the primary")
+	fixture.Check(t, n.nodes[1].core.admitChange([]NodeChange{{ID: 4, Voter: true}}, nil))
+}
+
+func TestANodeOnStandbyHandsOverAndStandsLast(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.nodes[1].core.SetStandby(true)
+	n.nodes[2].core.SetStandby(true)
+	n.nodes[1].core.trackPeers()
+	n.nodes[1].core.ObserveNotice(2, n.nodes[2].core.NoticeFor(1))
+	n.pass(3)
+	fixture.Equal(t, n.leader(), 3, "the primary")
+
+	n.partitionNode(3)
+	n.pass(lastResortAfterElectionTimeouts * ElectionTick)
+	fixture.Equal(t, n.leader(), 0, "the primary while others could still win")
+	n.pass(6 * ElectionTick)
+	if l := n.leader(); l != 1 && l != 2 {
+		t.Fatalf("node %d leads", l)
+	}
+	clear(n.cut)
+	n.pass(2 * ElectionTick)
+	fixture.Equal(t, n.leader(), 3, "the primary once it is back")
+}
+
+func TestASickBackupDoesNotStand(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.stallFlush(2)
+	n.pass(stallTicks + 2)
+	n.nodes[1].core.Transfer(2)
+	n.pass(3 * ElectionTick)
+	fixture.Equal(t, n.leader(), 1, "the primary after a transfer to the sick node")
+	n.partitionNode(1)
+	n.nodes[3].core.SetStandby(true)
+	n.pass(3 * ElectionTick)
+	n.nodes[3].core.SetStandby(false)
+	n.pass(2 * ElectionTick)
+	fixture.Equal(t, n.leader(), 3, "the primary after an election")
+}
+
+func TestCommitsDoNotWaitForReadsOfTheFiles(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, func(c *Config) { c.TailBytes = 1 })
+	n.partitionNode(3)
+	for range 4 {
+		n.writeAndDeliver(1, 1)
+	}
+	n.hear = func(m *Message) {
+		if hasStub(m) {
+			t.Errorf("a stub has left: %s", describeMessage(m))
+		}
+	}
+	n.nodes[1].held["read"] = true
+	n.heal(3)
+	n.writeAndDeliver(1, 1)
+	fixture.Equal(t, len(n.nodes[1].reads), 1, "reads under way")
+	fixture.Equal(t, n.nodes[1].core.Committed(), n.nodes[1].core.Last(), "committed")
+	n.nodes[1].held["read"] = false
+	n.heal(2)
+	n.agree(t)
+}

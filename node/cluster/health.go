@@ -1,0 +1,34 @@
+// health.go carries what consensus needs to know of the health of other nodes, and of the links.
+
+package cluster
+
+import (
+	"time"
+
+	"concordat/consensus/health"
+)
+
+// IsStalled reports whether a part of this node does not keep up, so that it cannot do its work.
+func (c *Channels) IsStalled() bool {
+	r := c.cfg.Ledger()
+	return r != nil && r.Health().Own.Stall.Disables()
+}
+
+func (c *Channels) noticeFor(to uint64) []byte {
+	if r := c.cfg.Ledger(); r != nil {
+		return r.NoticeFor(to).Marshal()
+	}
+	return nil
+}
+
+func (c *Channels) observeNotice(from uint64, payload []byte) {
+	if n, ok := health.ParseNotice(payload); ok && c.cfg.Ledger() != nil {
+		c.cfg.Ledger().ObserveNotice(from, n)
+	}
+}
+
+func (c *Channels) observeLink(to uint64, age time.Duration) {
+	if r := c.cfg.Ledger(); r != nil {
+		r.ObserveLink(to, age)
+	}
+}
