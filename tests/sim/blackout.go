@@ -36,7 +36,8 @@ func LosePower(seed uint64) (b Blackout, ok bool, err error) {
 	w.mode = core.SyncCommit
 	at := w.length/4 + w.jitter(w.length/3)
 	w.catchBroken(seed, func() {
-		w.startFounders()
+		w.startService()
+		w.startFaults()
 		for w.runNextEvent() && w.now < w.length {
 			if voters := w.stableMembers(); w.now >= at && voters != nil {
 				b, ok = w.captureBlackout(voters), true

@@ -313,7 +313,8 @@ func (w *world) resumeNode(n *node) {
 // transaction in its view that no other node ever gets. All others can communicate again, including
 // the leader before it, which has its own unshared entries.
 func (w *world) isolateAfterElection(l *node) {
-	if w.healing || w.reference.lastID().Seqno == 0 || w.stranding != nil || !w.oneIn(2) {
+	if w.healing || w.onlySickness || w.reference.lastID().Seqno == 0 || w.stranding != nil ||
+		!w.oneIn(2) {
 		return
 	}
 	d := w.faultDuration() + 3*electionTimeout

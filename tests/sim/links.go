@@ -75,6 +75,7 @@ func (w *world) sendOverLink(from, to *node, m *core.Message, b []byte) {
 	freeAt := &l.urgentFreeAt
 	if core.IsOrdered(m) {
 		freeAt = &l.orderedFreeAt
+		*freeAt = max(*freeAt, w.now) + w.sickLinkDelay(from, to, len(b))
 	}
 	*freeAt = max(*freeAt, w.now) +
 		time.Duration(len(b))*time.Second/time.Duration(w.links.bytesPerSecond)

@@ -127,3 +127,20 @@ func TestMutations(t *testing.T) {
 		},
 	})
 }
+
+// healthMutations are bugs of the rule of health, and of giving way.
+var healthMutations = []mutant.Bug{
+	{"a disk is well while heartbeats pass", coreDir + "health.go", "h.appends.Observe(now, h.appendsRequested, h.appendsDone)", "h.appends.Observe(now, h.appendsDone, h.appendsDone)"},
+	{"a backup's word on itself is not heard", coreDir + "health.go", "p.report = n.Own", "p.report.Standby = n.Own.Standby"},
+	{"a sick primary waits for its transfer", coreDir + "giveway.go", "c.leadTerm != 0 && now >= l.stepDownAt", "c.leadTerm != 0 && now < 0"},
+	{"a signer is well once its segment is dropped", coreDir + "giveway.go", "c.lead = leadState{}", "c.lead, c.health.signsDone, c.health.probation = leadState{}, c.health.signsRequested, health.Probation{}"},
+}
+
+func TestMutationsOfHealth(t *testing.T) {
+	mutant.GateSeeds(t, healthMutations, mutant.Seeds{
+		Count: 4,
+		Args: func(seed int) []string {
+			return []string{"-test.run", "TestSickNodes", "-first", strconv.Itoa(seed), "-seeds", "1"}
+		},
+	})
+}

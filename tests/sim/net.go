@@ -58,7 +58,9 @@ func (w *world) sendMessage(from *node, m *core.Message) {
 	}
 	if m.GetType() == raftpb.MsgTimeoutNow {
 		w.stats.HandedOver++
-		if !from.core.AllCommitted() {
+		if from.core.Health().Own.Stall.Disables() {
+			w.stats.GaveWay++ // perhaps without draining
+		} else if !from.core.AllCommitted() {
 			w.failf("%s hands over at %v, and %v is sequenced and would be lost", from,
 				from.core.Committed(), from.core.Last())
 		}

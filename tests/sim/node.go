@@ -40,7 +40,8 @@ type node struct {
 	slowDiskTo   time.Duration
 	slowSignerTo time.Duration
 	image        *simfs.FS // its disk at an earlier time
-	faulty       bool      // its disk is about to fail
+	sickness     sickness
+	faulty       bool // its disk is about to fail
 
 	inbox   []arrivedMessage // from links, oldest first
 	work    []core.DiskWork
@@ -123,14 +124,14 @@ func (n *node) chunkOptions() chunk.Options {
 func (n *node) startCore(cfg core.Config, writer *chunk.Writer) {
 	w := n.w
 	n.disk = core.Disk{Ledger: writer, Mode: w.mode}
-	cfg.ID, cfg.State, cfg.Secrets, cfg.ReadSegment, cfg.Nodes, cfg.Trace = n.id, n.store, n.keys,
-		n.readOld, voterChanges, n.segmentEvent
+	cfg.ID, cfg.State, cfg.Secrets, cfg.Nodes, cfg.Trace = n.id, n.store, n.keys,
+		voterChanges, n.segmentEvent
 	cfg.ChunkSize, cfg.SnapshotTxCount = w.chunkSize, w.snapshotTx
 	cfg.SegmentTx, cfg.SegmentBytes, cfg.InFlight = w.segmentTx, w.segmentSize, w.inFlight
 	cfg.SigRate, cfg.SigBurst, cfg.SigDelay = w.rate, 2, 200*time.Millisecond
 	cfg.MaxUncommittedTx, cfg.RaftBytes, cfg.TailBytes, cfg.MaxLogSegments = w.maxPending,
 		w.raftBytes, w.tailBytes, w.kept
-	cfg.ElectionTick = electionTick
+	cfg.ElectionTick, cfg.StallTimeout = electionTick, w.stallTimeout
 	if w.links != nil {
 		cfg.MinWindow = w.links.minWindow
 	}
@@ -147,6 +148,9 @@ func (n *node) startCore(cfg core.Config, writer *chunk.Writer) {
 	if w.links != nil {
 		n.measureRoundTrips()
 	}
+	if w.stallTimeout != neverStalls {
+		n.scheduleAfter(w.jitter(noticeInterval), n.exchangeNotices)
+	}
 	if w.autoReplace {
 		n.startReplacer()
 	}
@@ -159,8 +163,10 @@ func (n *node) scheduleAfter(d time.Duration, do func()) { n.w.scheduleOn(d, n, 
 func (n *node) localTime() time.Duration { return n.w.now + n.clockOffset }
 
 func (n *node) runTick() {
+	n.observeAges()
 	n.core.Tick(n.localTime())
-	n.scheduleAfter(time.Duration((0.5+n.w.rng.Float64())*n.clockRate*float64(tick)), n.runTick)
+	next := time.Duration((0.5 + n.w.rng.Float64()) * n.clockRate * float64(tick))
+	n.scheduleAfter(next+n.tickDelay(), n.runTick)
 }
 
 func (n *node) flushStore() {
@@ -202,10 +208,11 @@ func (n *node) dispatchEffects(e *core.Effects) {
 	}
 	if len(n.work) > 0 && !n.writing {
 		n.writing = true
-		n.scheduleAfter(n.drawDelay(w.runPlan.disk, n.slowDiskTo), n.writeBatch)
+		n.scheduleAfter(n.drawDelay(w.runPlan.disk, n.slowDiskTo)+n.diskDelay(), n.writeBatch)
 	}
 	if j := e.Sign; j != nil {
-		n.scheduleAfter(n.drawDelay(w.signing, n.slowSignerTo), func() { n.finishSigning(j) })
+		delay := n.drawDelay(w.signing, n.slowSignerTo) + n.sickDelay(stuckSigner)
+		n.scheduleAfter(delay, func() { n.finishSigning(j) })
 	}
 	for _, j := range e.Verify {
 		n.unverified = append(n.unverified, j.ID)
@@ -229,6 +236,9 @@ func (n *node) dispatchEffects(e *core.Effects) {
 	}
 	if e.GroupChanged {
 		n.groupChanged()
+	}
+	for _, j := range e.Reads {
+		n.runRead(j)
 	}
 }
 

@@ -53,6 +53,7 @@ func (w *world) runOperator() {
 		case w.oneIn(3) && w.completeRetirements(l):
 		case w.now >= g.nextRekeyAt:
 			w.renewSecret(l)
+		case w.onlySickness:
 		case w.now >= g.nextChangeAt && (!w.autoReplace || w.oneIn(12)): // the rule needs time
 			w.changeVoters(l)
 		}

@@ -93,5 +93,5 @@ type Stats struct {
 	Reads, LinearReads, FollowerReads, RefusedReads                         int
 	Watched, SaidCommitted, SaidInvalid, SaidPending, SaidUnknown, Roots    int
 	Rules, Newcomers, Successions, Admitted                                 int
-	Gathered, Disasters                                                     int
+	Gathered, Disasters, Sickened, GaveWay, FileReads                       int
 }

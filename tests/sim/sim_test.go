@@ -84,6 +84,27 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
+// One sick node stops no commits, and the primary knows of it. If all are sick, the lead stays.
+func TestSickNodes(t *testing.T) {
+	count, from := uint64(max(*seeds/60, 1)), *first
+	var trace func(string)
+	switch {
+	case *oneSeed != 0:
+		count, from, trace = 1, *oneSeed, func(line string) { t.Log(line) }
+	case *long:
+		count = 200
+	case testing.Short():
+		count = 1
+	}
+	for seed := from; seed < from+count; seed++ {
+		seedRaftJitter(t, seed)
+		if r := RunSick(seed, trace); r.Err != nil || r.Stats.GaveWay == 0 {
+			t.Errorf("seed %d: %v; %d primaries gave way", seed, r.Err, r.Stats.GaveWay)
+		}
+		watchdog.Progress()
+	}
+}
+
 func missingEvents(total Stats) (names []string) {
 	for v, i := reflect.ValueOf(total), 0; i < v.NumField(); i++ {
 		if v.Field(i).Int() == 0 {

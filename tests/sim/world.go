@@ -53,6 +53,8 @@ type world struct {
 	links         *linkPlan // nil for a network without connections
 	autoReplace   bool      // new nodes take the seats of dead ones, by the members' rule
 	singleUseRule bool
+	onlySickness  bool          // the run has no other faults, and its group stays
+	stallTimeout  time.Duration // neverStalls in a run without sick nodes
 	origin        ledger.TxID
 	runningNode   *node // the node of the running event
 
@@ -80,7 +82,8 @@ type Result struct {
 func Run(seed uint64, trace func(string)) Result {
 	w := newWorld(seed, trace)
 	w.catchBroken(seed, func() {
-		w.startFounders()
+		w.startService()
+		w.startFaults()
 		w.run()
 		if w.failed == nil {
 			w.checkEnd()
@@ -111,6 +114,9 @@ func newWorld(seed uint64, trace func(string)) *world {
 	w.runPlan = drawPlan(w.rng)
 	w.disasterAt, w.autoReplace = drawDisaster(seed, w.length), drawAutoReplace(seed)
 	w.singleUseRule = hasSingleUseRule(seed)
+	if w.stallTimeout = neverStalls; hasSickNodes(seed) {
+		w.stallTimeout = stallTimeout
+	}
 	w.history.init()
 	w.links, w.net.arrived, w.net.links = drawLinks(seed), map[[2]int]int{}, map[[2]int]*link{}
 	w.reference = newReferenceLedger(&w.runPlan, &w.sealed)
@@ -160,8 +166,8 @@ func (w *world) failf(format string, args ...any) {
 	}
 }
 
-// startFounders starts the founders of the service, the operator and the clients.
-func (w *world) startFounders() {
+// startService starts the founders of the service and the clients.
+func (w *world) startService() {
 	voters := make([]uint64, w.founders)
 	for i := range voters {
 		n := w.newNode()
@@ -175,10 +181,17 @@ func (w *world) startFounders() {
 		w.scheduleAfter(w.jitter(w.pause), w.runClient)
 	}
 	w.scheduleAfter(w.jitter(w.pause), w.runObserver)
+}
+
+// startFaults starts the operator and the faults.
+func (w *world) startFaults() {
 	w.scheduleAfter(w.jitter(w.pause), w.runOperator)
 	w.scheduleAfter(w.jitter(w.fault), w.injectFault)
 	if w.autoReplace {
 		w.scheduleAfter(w.jitter(w.fault), w.restartMachines)
+	}
+	if w.stallTimeout != neverStalls {
+		w.scheduleAfter(w.jitter(w.fault), w.sickenAnyNode)
 	}
 }
 
