@@ -140,7 +140,7 @@ func (n *Node) newState() (*kv.Store, error) {
 		return chunk.IsDiskFull(err) && n.currentReplica() != nil &&
 			n.disks.AwaitFreeSpace(n.ctx, n.state.Backlog().OverlayBytes)
 	}
-	o.AwaitSpace = n.awaitStateSpace
+	o.AwaitSpace, o.Disk = n.awaitStateSpace, &n.stateDisk
 	base, err := store.Open(o)
 	if err != nil {
 		return nil, fmt.Errorf("ledger.state_directory: %w", err)

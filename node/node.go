@@ -26,6 +26,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
+	"concordat/ledger/store"
 	"concordat/node/admission"
 	"concordat/node/archive"
 	"concordat/node/attest"
@@ -70,6 +71,7 @@ type Node struct {
 	operator *membership.Operator
 
 	state        *kv.Store
+	stateDisk    store.Disk // of the state and the index
 	secrets      *secret.Chain
 	signer       *rootSigner
 	certificates *certManager

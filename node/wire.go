@@ -46,7 +46,7 @@ func (n *Node) wireEndpoints() (err error) {
 	})
 	n.index = index.New(index.Config{
 		Dir: o.stateDir(indexDir), Committed: n.cluster.Committed, Read: n.history.Writes,
-		Log: o.Log, LostThrough: lost, AwaitSpace: n.awaitStateSpace,
+		Log: o.Log, LostThrough: lost, AwaitSpace: n.awaitStateSpace, Disk: &n.stateDisk,
 		IsSealed: n.recovery.InProgress,
 	})
 	n.scrubber, n.backup.SignedAt = n.newScrubber(), n.history.SignedAt

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sort"
 	"sync"
+	"time"
 
 	"concordat/ledger"
 )
@@ -60,7 +61,25 @@ type Base interface {
 	View() (View, error)
 	// Write applies the batch. It does not keep the batch's slices.
 	Write(b Batch) error
+	// WriteDelay returns how long the writer should pause now, so that reads stay fast.
+	WriteDelay() time.Duration
+	// OldestDiskOperation is described at the Store's method.
+	OldestDiskOperation() time.Duration
+	Gauges() BaseGauges
 	Close() error
+}
+
+// BaseGauges show whether a base keeps up with its writes.
+type BaseGauges struct {
+	OldestDiskOperation time.Duration
+	SlowDiskOperations  uint64 // that took a second or more
+	// Sublevels is the number of layers of new tables that a read may have to search.
+	Sublevels int
+	// DebtBytes estimates what must be rewritten until all tables are merged.
+	DebtBytes uint64
+	// Paused is the sum of all results of WriteDelay. Stalled is how long Write has waited for the
+	// disk.
+	Paused, Stalled time.Duration
 }
 
 // View is a consistent view of a Base, for one goroutine.
@@ -97,6 +116,15 @@ type memMap struct {
 
 // NewMemBase returns an empty base in memory.
 func NewMemBase() *MemBase { return &MemBase{maps: map[string]*memMap{}} }
+
+// WriteDelay implements Base.
+func (*MemBase) WriteDelay() time.Duration { return 0 }
+
+// OldestDiskOperation implements Base.
+func (*MemBase) OldestDiskOperation() time.Duration { return 0 }
+
+// Gauges implements Base.
+func (*MemBase) Gauges() BaseGauges { return BaseGauges{} }
 
 // Get implements Base.
 func (b *MemBase) Get(dst []byte, mapName string, key []byte) ([]byte, ledger.Seqno, bool, error) {

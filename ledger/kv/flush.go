@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/retry"
 	"concordat/ledger/kv/internal/keyset"
 )
 
@@ -130,8 +131,8 @@ func (s *Store) runFlusher(ctx context.Context) {
 		case <-s.flusher.signal:
 		}
 		small := s.overlayBytes.Load() < smallFlushBytes
-		if s.Flush() != nil {
-			return // Err and OnFatal report the error
+		if s.flushPaced(ctx) != nil {
+			return // Err and OnFatal report an error of the base
 		}
 		counted := s.flusher.counted.Swap(false)
 		if small && !counted {
@@ -139,6 +140,21 @@ func (s *Store) runFlusher(ctx context.Context) {
 			case <-ctx.Done():
 				return
 			case <-time.After(flushDelay):
+			}
+		}
+	}
+}
+
+// flushPaced is Flush with the pauses that the base asks for. Meanwhile the overlay grows, and its
+// owner slows the writers.
+func (s *Store) flushPaced(ctx context.Context) error {
+	for {
+		if done, err := s.flushBatch(); done || err != nil {
+			return err
+		}
+		if delay := s.base.WriteDelay(); delay > 0 {
+			if err := retry.Sleep(ctx, delay); err != nil {
+				return err
 			}
 		}
 	}
@@ -160,26 +176,33 @@ func (s *Store) Close() error {
 	return s.base.Close()
 }
 
-// Flush moves everything to the base that is committed and not hidden from an active snapshot. The
-// flusher goroutine calls it too, and does nothing else.
+// Flush moves everything to the base that is committed and not hidden from an active snapshot.
 func (s *Store) Flush() error {
+	for {
+		if done, err := s.flushBatch(); done || err != nil {
+			return err
+		}
+	}
+}
+
+// flushBatch moves one batch to the base, or reports that there is none.
+func (s *Store) flushBatch() (done bool, err error) {
 	f := &s.flusher
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for {
-		if err := s.Err(); err != nil {
-			return err
-		}
-		limit, epoch := s.flushHorizon()
-		s.pruneRolledBack(epoch)
-		records := s.nextBatchRecords(limit, epoch)
-		if len(records) == 0 {
-			return nil
-		}
-		if err := s.flushRecords(records); err != nil {
-			return s.stopWithError(err)
-		}
+	if err := s.Err(); err != nil {
+		return false, err
 	}
+	limit, epoch := s.flushHorizon()
+	s.pruneRolledBack(epoch)
+	records := s.nextBatchRecords(limit, epoch)
+	if len(records) == 0 {
+		return true, nil
+	}
+	if err := s.flushRecords(records); err != nil {
+		return false, s.stopWithError(err)
+	}
+	return false, nil
 }
 
 // flushHorizon returns how far the base may go: the newest seqno and epoch that every transaction
@@ -461,6 +484,10 @@ func (s *Store) Backlog() Backlog {
 	}
 }
 
+// OldestDiskOperation returns the age of the oldest running operation on the base's disk, or zero.
+// A flush that waits for that disk is one. It does no I/O, and takes no lock that I/O holds.
+func (s *Store) OldestDiskOperation() time.Duration { return s.base.OldestDiskOperation() }
+
 // Stats are the figures for dashboards.
 type Stats struct {
 	Head, Committed, Flushed ledger.Seqno
@@ -473,6 +500,7 @@ type Stats struct {
 	Keys                     uint64 // in the base
 	// Blocked: an active transaction blocks a flush.
 	Blocked bool
+	Base    BaseGauges
 }
 
 // Stats returns the current figures. Each is right by itself, but they may be of different moments.
@@ -480,7 +508,7 @@ func (s *Store) Stats() Stats {
 	pin, _, active := s.pins.oldestPin()
 	st := Stats{
 		Flushed: s.flushed.Load(), Committed: s.committed.Load(), Head: s.Head().Seqno,
-		ActiveTransactions: active, OverlayBytes: s.overlayBytes.Load(),
+		ActiveTransactions: active, OverlayBytes: s.overlayBytes.Load(), Base: s.base.Gauges(),
 	}
 	st.OldestSnapshot = min(pin, st.Head)
 	blocked := s.flusher.blocked.Load()

@@ -37,3 +37,29 @@ func TestOnlySmallCommitsShareAFlush(t *testing.T) {
 		})
 	}
 }
+
+// indebtedBase asks for a pause after each write.
+type indebtedBase struct{ *MemBase }
+
+func (indebtedBase) WriteDelay() time.Duration { return time.Hour }
+
+// During a pause the overlay grows, which slows writers. Closing does not wait for its end.
+func TestTheFlusherPausesForItsBase(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := &driver{Store: New(indebtedBase{NewMemBase()}, Options{}), t: t, view: 2}
+		d.Start()
+		for range 3 {
+			d.put("m", "k", "v")
+			d.Commit(d.Head().Seqno)
+			time.Sleep(time.Minute)
+		}
+		if b := d.Backlog(); b.Flushed != 1 || b.OverlayBytes == 0 {
+			t.Errorf("during the pause: %+v", b)
+		}
+		time.Sleep(time.Hour)
+		before := time.Now()
+		if err := d.Close(); err != nil || d.Backlog().Flushed != 3 || time.Since(before) > 0 {
+			t.Errorf("after the pause: %+v, closed in %s: %v", d.Backlog(), time.Since(before), err)
+		}
+	})
+}

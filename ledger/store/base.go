@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
@@ -39,12 +40,16 @@ type Options struct {
 	ShouldRetry func(error) bool
 	// AwaitSpace, if set, is called before a spill file grows by so many bytes, and may wait.
 	AwaitSpace func(bytes int64)
+	// Disk is shared by the bases on one disk. Nil gives the base one of its own.
+	Disk *Disk
 }
 
 // Base is a kv.Base in Pebble.
 type Base struct {
 	db         *pebble.DB
 	spill      *spillFS // nil in memory
+	disk       *Disk
+	waits      writeWaits
 	keyBuffers sync.Pool
 	failure    atomic.Pointer[error]
 	unlockDir  func() error // of the directory
@@ -58,34 +63,33 @@ const rootDir = "state"
 
 // Open returns an empty base.
 func Open(o Options) (*Base, error) {
-	b := &Base{unlockDir: func() error { return nil }}
+	if o.Dir == "" {
+		return openOn(nil, func() error { return nil }, o)
+	}
+	host, err := openDir(o.Dir)
+	if err != nil {
+		return nil, fmt.Errorf("open the spill directory: %w", err)
+	}
+	return openOn(host, host.close, o)
+}
+
+// openOn opens a base whose tables are on host, or in memory if that is nil.
+func openOn(host hostFS, unlockDir func() error, o Options) (_ *Base, err error) {
+	b := &Base{unlockDir: unlockDir, disk: cmp.Or(o.Disk, new(Disk))}
 	b.keyBuffers.New = func() any { return new([]byte) }
 	var fs vfs.FS = vfs.NewMem()
-	if o.Dir != "" {
-		host, err := openDir(o.Dir)
-		if err != nil {
-			return nil, fmt.Errorf("open the spill directory: %w", err)
-		}
-		b.unlockDir = host.close
-		if o.Rand == nil {
-			o.Rand = rand.Reader
-		}
-		b.spill = newSpillFS(host, o.Rand, b.recordFailure)
+	if host != nil {
+		b.spill = newSpillFS(timedHost{host, b.disk}, cmp.Or(o.Rand, rand.Reader), b.recordFailure)
 		if o.ShouldRetry != nil {
 			b.spill.shouldRetry = o.ShouldRetry
 		}
 		b.spill.awaitSpace = o.AwaitSpace
 		fs = b.spill
 	}
-	if err := b.openPebble(o, fs); err != nil {
+	if b.db, err = pebble.Open(rootDir, b.pebbleOptions(o, fs)); err != nil {
 		return nil, errors.Join(fmt.Errorf("open the state store: %w", err), b.unlockDir())
 	}
 	return b, nil
-}
-
-func (b *Base) openPebble(o Options, fs vfs.FS) (err error) {
-	b.db, err = pebble.Open(rootDir, b.pebbleOptions(o, fs))
-	return err
 }
 
 func (b *Base) pebbleOptions(o Options, fs vfs.FS) *pebble.Options {
@@ -104,16 +108,21 @@ func (b *Base) pebbleOptions(o Options, fs vfs.FS) *pebble.Options {
 		MemTableStopWritesThreshold: 4,
 		MaxOpenFiles:                maxOpenFiles,
 		L0CompactionThreshold:       maxL0Tables,
-		// slow writes show as a growing overlay, which its owner bounds
+		MaxManifestFileSize:         maxManifestBytes,
+		// WriteDelay slows a writer long before. Loading a snapshot, which nobody reads yet, goes on.
 		L0StopWritesThreshold: 1000,
 		Logger:                silentLogger{b},
 		EventListener: &pebble.EventListener{
 			BackgroundError: b.recordFailure,
+			WriteStallBegin: b.waits.beginStall,
+			WriteStallEnd:   b.waits.endStall,
 			DataCorruption:  func(i pebble.DataCorruptionInfo) { b.recordFailure(i.Details) },
 		},
 	}
 	if o.Bulk {
 		p.L0CompactionThreshold = maxL0TablesBulk
+	} else { // the second compaction begins at ten sublevels, before the writer has to pause
+		p.CompactionConcurrencyRange = func() (lower, upper int) { return 1, 2 }
 	}
 	// Compression would tell the disk's owner about the content, and costs more than it saves.
 	p.ApplyCompressionSettings(func() pebble.DBCompressionSettings {
@@ -195,12 +204,19 @@ func (b *Base) Write(batch kv.Batch) error {
 		key, value, err = encodeMap(w, &batch[i], key, value)
 	}
 	if err == nil {
-		err = w.Commit(pebble.NoSync)
+		err = b.commit(w)
 	}
 	if err != nil {
 		return fmt.Errorf("write the state: %w", err)
 	}
 	return b.firstFailure()
+}
+
+// commit counts as an operation on the disk, since it waits while all memtables wait for that.
+func (b *Base) commit(w *pebble.Batch) error {
+	defer b.disk.end(b.disk.begin())
+	b.waits.unpacedBytes.Add(int64(w.Len()))
+	return w.Commit(pebble.NoSync)
 }
 
 // encodedSize returns an upper bound for the size of a batch, so that its memory does not grow.

@@ -32,6 +32,9 @@ const (
 	tableBytes = 16 << 20
 	// maxL0Tables is how many unmerged tables a read may have to search.
 	maxL0Tables = 4
+	// maxManifestBytes is the size at which the manifest, which is in memory, is written anew with
+	// only the tables that still exist.
+	maxManifestBytes = 1 << 20
 	// maxOpenFiles bounds the open tables.
 	maxOpenFiles = 512
 	// maxL0TablesBulk is how many unmerged tables a Bulk base may have.

@@ -433,11 +433,8 @@ func TestTamperedStoreStops(t *testing.T) {
 // Errors that occur only in a background flush or compaction stop the store too.
 func TestBackgroundErrorStops(t *testing.T) {
 	host := newMemHost()
-	b := &Base{unlockDir: func() error { return nil }}
-	b.keyBuffers.New = func() any { return new([]byte) }
-	b.spill = newSpillFS(host, rand.Reader, b.recordFailure)
 	host.writeErr = errors.New("no space left on device")
-	fixture.Check(t, b.openPebble(Options{}, b.spill))
+	b := fixture.Must(openOn(host, func() error { return nil }, Options{}))(t)
 	defer b.Close()
 	write(t, b, kv.MapBatch{Name: "m", Puts: []kv.Row{put("k", "v", 1)}})
 	fixture.Must(b.db.AsyncFlush())(t)

@@ -81,7 +81,7 @@ func (b *Base) Drop(mapName string) error {
 		err = w.Delete(appendMapKey(nil, mapName), nil)
 	}
 	if err == nil {
-		err = w.Commit(pebble.NoSync)
+		err = b.commit(w)
 	}
 	if err != nil {
 		return fmt.Errorf("drop map %q: %w", mapName, err)

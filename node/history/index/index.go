@@ -55,8 +55,9 @@ const (
 type Config struct {
 	// Dir is the folder of the sealed files; "" keeps them in memory. See store.Options.
 	Dir string
-	// AwaitSpace is as in store.Options.
+	// AwaitSpace and Disk are as in store.Options.
 	AwaitSpace func(bytes int64)
+	Disk       *store.Disk
 	// Committed returns the newest committed transaction.
 	Committed func() ledger.TxID
 	// Read calls f for committed transactions from first on, in order: at most up to
@@ -234,7 +235,7 @@ func (x *Index) ensureStore(maps int) error {
 func (x *Index) openStore() (err error) {
 	x.base, err = store.Open(store.Options{
 		Dir: x.cfg.Dir, CacheBytes: cacheBytes, MemTableBytes: memTableBytes,
-		AwaitSpace: x.cfg.AwaitSpace,
+		AwaitSpace: x.cfg.AwaitSpace, Disk: x.cfg.Disk,
 	})
 	if err != nil {
 		return fmt.Errorf("the index has no store: %w", err)
