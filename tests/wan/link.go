@@ -19,7 +19,16 @@ type Link struct {
 	// Loss is the share of packets that are lost in each direction, and 1 cuts the site off.
 	// Between two sites the greater share holds.
 	Loss float64
+	// MTU is the size of the largest IP packet that passes, in each direction. Larger ones are lost,
+	// and nobody is told. 0 is any size.
+	MTU int
 }
+
+// isTooLarge reports whether the link loses each packet of this size.
+func (l Link) isTooLarge(size int) bool { return l.MTU > 0 && size > l.MTU }
+
+// needsSinglePackets reports whether the link loses some packets and not others.
+func (l Link) needsSinglePackets() bool { return l.Loss > 0 && l.Loss < 1 || l.MTU > 0 }
 
 const defaultQueue = 100 * time.Millisecond
 
@@ -96,7 +105,7 @@ func (from *linkState) sendTo(to *linkState, now time.Time, size int,
 		return now, false
 	}
 	from.sent += int64(size)
-	if chance < max(from.Loss, to.Loss) {
+	if chance < max(from.Loss, to.Loss) || from.isTooLarge(size) || to.isTooLarge(size) {
 		return now, false
 	}
 	entered, ok := to.down.occupy(to.Link, now, size)

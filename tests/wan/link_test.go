@@ -53,6 +53,14 @@ func TestLossHoldsInBothDirections(t *testing.T) {
 	fixture.Equal(t, sound.sent, 2000)
 }
 
+func TestLargePacketsAreLostInBothDirections(t *testing.T) {
+	for mtu, want := range map[int]int64{999: -1, 1000: 0} {
+		narrow, sound := &linkState{Link: Link{MTU: mtu}}, &linkState{}
+		fixture.Equal(t, send(narrow, sound, 0), want)
+		fixture.Equal(t, send(sound, narrow, 0), want)
+	}
+}
+
 func TestEachSegmentCountsWithItsHeaders(t *testing.T) {
 	const headers, segmentSize = 52, 1448
 	for payload, segments := range map[int]int{1: 1, 1448: 1, 1449: 2, 14480: 10} {

@@ -97,11 +97,11 @@ func (n *Net) connect(s *Site) error {
 }
 
 // chooseBatching lets the kernel hand over several segments at once, unless a link loses packets at
-// random. They would then be lost in bursts. The caller holds mu.
+// random or by their size. They would then be lost in bursts. The caller holds mu.
 func (n *Net) chooseBatching() (err error) {
 	lossy := false
 	for _, s := range n.sites {
-		lossy = lossy || s.link != nil && s.link.Loss > 0 && s.link.Loss < 1
+		lossy = lossy || s.link != nil && s.link.needsSinglePackets()
 	}
 	for _, s := range n.sites {
 		err = errors.Join(err, s.device.setBatching(!lossy))

@@ -39,14 +39,26 @@ func Add(t testing.TB, n *wan.Net, link wan.Link) *wan.Site {
 // linksEnv is the variable that puts the nodes of a suite at sites, as in LINKS=100mbit,80ms.
 const linksEnv = "LINKS"
 
-// isolateErr is why Main could not isolate this process.
+// isolateErr is why this process could not be isolated.
 var isolateErr error
 
 // Main begins the TestMain of a package whose tests call Chosen.
 func Main() {
 	if os.Getenv(linksEnv) != "" {
-		isolateErr = wan.Isolate()
+		Isolate()
 	}
+}
+
+// Isolate begins the TestMain of a package whose tests call Attached too.
+func Isolate() { isolateErr = wan.Isolate() }
+
+// Attached returns a network to which this process is attached until the test ends.
+func Attached(t testing.TB) *wan.Net {
+	t.Helper()
+	Check(t, isolateErr)
+	n := New(t)
+	Check(t, n.Attach())
+	return n
 }
 
 // Chosen returns the link that the variable LINKS names, and a network to which this process is
@@ -59,8 +71,5 @@ func Chosen(t testing.TB) (*wan.Net, wan.Link) {
 	}
 	link, err := wan.ParseLink(text)
 	fixture.Check(t, err, linksEnv)
-	Check(t, isolateErr)
-	n := New(t)
-	Check(t, n.Attach())
-	return n, link
+	return Attached(t), link
 }
