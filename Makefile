@@ -198,8 +198,8 @@ mutations-timed: need-go
 spin: needs ## the model checker Spin searches all states of a model of recovery, also with each safeguard taken away
 	$(GOTEST) ./tests/spin -count=1 -timeout 30m
 
-robustness: need-go ## services of 3 and 5 real processes, killed, stopped, cut off and without disks, under load: LINKS=100mbit,80ms runs them over slow links
-	$(GOTEST) ./tests/robustness -processes -count=1 -timeout 40m $(ROBUSTNESS_ARGS)
+robustness: need-go ## services of 3 and 5 real processes, killed, stopped, cut off, sick and without disks, under load (needs root): LINKS=100mbit,80ms runs them over slow links
+	$(GOTEST) ./tests/robustness -processes -count=1 -timeout 1h $(ROBUSTNESS_ARGS)
 
 planted: need-go ## bugs put into real nodes on purpose: a history must show one, and with SOAK=1 each
 	$(GOTEST) ./tests/robustness -planted -run TestHarnessFindsPlantedBugs -count=1 -timeout 40m
@@ -215,7 +215,7 @@ powercuts: need-go ## power cuts with a lasting fault, then at random moments of
 damage: need-go ## each kind of file of a node, a follower and a backup is removed, cut and changed: SEED=N repeats a run
 	$(GOTEST) ./tests/e2e/damage -whole -seed $(or $(SEED),$$(date +%s)) -count=1 -v -timeout 2h $(DAMAGE_ARGS)
 
-soak: storms powercuts damage ## what is run now and then, hours: 5000 simulations, half an hour each of hostile scripts and of dying nodes, whole storms and floods, and the long forms of all stages
+soak: storms powercuts damage ## what is run now and then, hours: 5000 simulations, half an hour each of hostile scripts, of dying nodes and of full load, whole storms and floods, and the long forms of all stages
 	$(MAKE) test-all
 	$(MAKE) floods FLOOD=10m
 	$(GOTEST) ./tests/e2e/jobs -run Flood -jobs 1000000 -count=1 -v -timeout 1h
@@ -228,6 +228,8 @@ soak: storms powercuts damage ## what is run now and then, hours: 5000 simulatio
 	$(MAKE) years FOUNDER=0.2.0
 	$(MAKE) years FIVE=1 LINKS=100mbit,80ms
 	$(MAKE) robustness LINKS=100mbit,80ms
+	$(MAKE) robustness ROBUSTNESS_ARGS='-run NoElection -steady 30m -v'
+	$(MAKE) robustness ROBUSTNESS_ARGS='-run NoElection -steady 30m -v' LINKS=10mbit,300ms,1%
 	GO=$(GO) bash tests/run/engine 200000 $$(date +%s) 30m
 	$(GOTEST) ./js-apps/runtime -run '^$$' -fuzz '^FuzzLimits$$' -fuzztime 15m
 	$(GOTEST) ./js-apps/api -run '^$$' -fuzz '^FuzzArguments$$' -fuzztime 15m
@@ -269,7 +271,7 @@ BENCH = flags=$$(GO=$(GO) js-apps/runtime/engineflags) && $(GO) run $$flags ./te
 
 SECTIONS = all
 
-figures: needs build ## measure tests/bench/RESULTS.md, and write its tables and plots (root, 40 minutes, 20 GB of disk): SECTIONS=a,b for some
+figures: needs build ## measure tests/bench/RESULTS.md, and write its tables and plots (root, 50 minutes, 20 GB of disk): SECTIONS=a,b for some
 	@$(BENCH) -sections $(SECTIONS) -page tests/bench/RESULTS.md $(BENCH_ARGS)
 
 bench-sections: needs build ## the same, but only print the tables and check their limits

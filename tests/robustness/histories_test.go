@@ -130,8 +130,8 @@ func stopAndCheck(ctx context.Context, t *testing.T, c *cluster.Cluster, l *load
 	}
 	nodes := c.Nodes()
 	fixture.NoError(t, c.Stop(), "the nodes ended badly")
-	if list := c.Net.UnknownDialers(); len(list) > 0 {
-		t.Errorf("connections came from processes that are no nodes: %q", list)
+	if c.Net != nil && len(c.Net.UnknownDialers()) > 0 {
+		t.Errorf("connections came from processes that are no nodes: %q", c.Net.UnknownDialers())
 	}
 	final := compareLedgers(t, c, nodes, fence)
 	final.Changes = append(final.Changes, entries...)

@@ -32,6 +32,8 @@ var (
 	rounds = flag.Int("leaders", soak.Choose(3, 10), "how many leaders are killed in a row")
 	dying  = flag.Duration("deaths", 0,
 		"how long nodes go on dying at random, after each kind of death")
+	steadyTime = flag.Duration("steady", 10*time.Second,
+		"how long a healthy service under full load must keep its primary")
 )
 
 // binary is the path of the node's program.
@@ -41,7 +43,7 @@ func init() { flag.StringVar(&binary, "binary", "", "run this node instead of bu
 
 func TestMain(m *testing.M) {
 	disk.Main()
-	wantest.Main()
+	wantest.Isolate()
 	service.Main(m)
 }
 

@@ -22,6 +22,7 @@ import (
 	"concordat/node/tools/sandbox"
 	"concordat/tests/robustness/disk"
 	"concordat/tests/robustness/proxy"
+	"concordat/tests/robustness/sick"
 	"concordat/tests/wan"
 )
 
@@ -55,6 +56,8 @@ type Options struct {
 	// Sites, unless nil, gives each node a site with this Link. The process must be attached.
 	Sites *wan.Net
 	Link  wan.Link
+	// Hosts, unless nil, has a host for each node, in place of a new site. The service must be Bare.
+	Hosts sick.Hosts
 }
 
 // DefaultElectionTimeout is long enough for a busy machine with two processors.
@@ -203,7 +206,9 @@ func (c *Cluster) startHere(node int, cmd *exec.Cmd) error {
 	}
 	var d *disk.Disk
 	var err error
-	if c.opts.Bare {
+	if c.opts.Hosts != nil {
+		err = startOnHost(c.opts.Hosts[node], cmd)
+	} else if c.opts.Bare {
 		err = cmd.Start()
 	} else if d, err = disk.Start(cmd); err != nil {
 		err = fmt.Errorf("a node on a supervised disk: %w", err)
@@ -329,6 +334,12 @@ type NetworkStatus struct {
 	Primary string `json:"primary_id"`
 }
 
+// Network returns what one node reports.
+func (c *Cluster) Network(ctx context.Context, n *sandbox.Node) (s NetworkStatus, err error) {
+	err = c.getJSON(ctx, n, "/node/network", &s)
+	return s, err
+}
+
 // Leader returns the primary of the newest view that any node knows of, if there is one.
 func (c *Cluster) Leader(ctx context.Context) (*sandbox.Node, error) {
 	return c.leaderAmong(ctx, c.unpausedNodes())
@@ -337,8 +348,7 @@ func (c *Cluster) Leader(ctx context.Context) (*sandbox.Node, error) {
 func (c *Cluster) leaderAmong(ctx context.Context, nodes []*sandbox.Node) (*sandbox.Node, error) {
 	var best NetworkStatus
 	for _, n := range nodes {
-		var s NetworkStatus
-		if c.getJSON(ctx, n, "/node/network", &s) == nil && s.Primary != "" && s.View > best.View {
+		if s, err := c.Network(ctx, n); err == nil && s.Primary != "" && s.View > best.View {
 			best = s
 		}
 	}
@@ -383,8 +393,8 @@ func (c *Cluster) checkHealthy(ctx context.Context) (*sandbox.Node, error) {
 	}
 	var first NetworkStatus
 	for i, n := range c.unpausedNodes() {
-		var s NetworkStatus
-		if err := c.getJSON(ctx, n, "/node/network", &s); err != nil {
+		s, err := c.Network(ctx, n)
+		if err != nil {
 			return nil, fmt.Errorf("node %d: %w", n.Index, err)
 		}
 		if i == 0 {

@@ -6,6 +6,9 @@ import "concordat/tests/wan"
 // the one that was last killed or is paused, because a seat belongs to a host. Otherwise it gets a
 // new site.
 func (c *Cluster) siteOf(node int) (*wan.Site, error) {
+	if c.opts.Hosts != nil {
+		return c.opts.Hosts[node].Site, nil
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.opts.Sites == nil || c.sites[node] != nil {
