@@ -17,15 +17,18 @@
 //     a segment, so this goroutine wakes the clients that wait.
 //   - "consensus-notify" calls the functions registered with OnCommit, OnGroup and
 //     OnSnapshotDue, so that a slow one delays no commit.
+//   - "consensus-log" logs changes of the role and of the health.
 //
 // And with a Transport:
 //
 //   - "consensus-send" gives messages for peers to the transport.
 //   - "consensus-verify", a few of them, check signatures that another node made.
+//   - "consensus-read" reads entries from the ledger files for peers that lag.
 //   - "consensus-fetch" fetches entries that this node lacks and that are no longer in
 //     the leader's log.
 //
-// Receive runs on the goroutine of the channel that a message came through.
+// Receive runs on the goroutine of the channel that a message came through. Nothing waits for a
+// file or for the log under the lock, or on the goroutine of the clock.
 //
 // Trust: ledger directories are not trusted, neither this node's nor a peer's. Entries read from
 // them only go to receivers that verify them. The attestation of a peer gives it limited trust, but
