@@ -24,8 +24,9 @@ export CGO_ENABLED ?= 0
 override GOFLAGS := $(strip -trimpath $(filter-out -trimpath,$(GOFLAGS)))
 export GOFLAGS
 
-# The stages of make test. They need no linter, race detector or C compiler.
-QUICK      := needs-quick unit-quick e2e-quick
+# The stages of make test. They need no linter, race detector or C compiler. The end-to-end tests
+# mostly wait, so they run beside the others: after compile, or both would compile the same.
+QUICK      := needs-quick compile --beside e2e-quick unit-quick --wait
 
 # The stages that CI always runs after those. lint takes the cores while tests wait.
 CHECKS     := needs-cgo --background lint unit-long race-quick --wait
@@ -134,16 +135,19 @@ unit: need-go ## go test ./...: unit, simulation, transcript and end-to-end test
 
 SLOW_TESTS = $$(bash tests/run/slow-tests pattern)
 
+compile: need-go
+	@$(GO) build -toolexec 'env GOGC=400' ./node/tools/cli
+
 unit-quick: need-go ## the tests beside the code, and vectors
 	@$(GOTEST) -timeout 30m -skip "$(SLOW_TESTS)" $$(bash tests/run/test-packages unit-quick)
 
-unit-long: need-go ## the rules of the code, bad disks and the simulators
+unit-long: need-go ## the rules of the code, bad disks, the simulators, and tools over whole ledgers
 	@$(GOTEST) -timeout 30m -skip "$(SLOW_TESTS)" $$(bash tests/run/test-packages unit-long)
 
-e2e-quick: need-go ## README and manuals line by line, nodes that die and are replaced, simulated enclaves
+e2e-quick: need-go ## README and manuals line by line, nodes that die and are replaced
 	@$(GOTEST) -timeout 30m -skip "$(SLOW_TESTS)" $$(bash tests/run/test-packages e2e-quick)
 
-slow: needs ## the tests that those two leave out: earlier releases, other targets, further tools
+slow: needs ## the tests that those two leave out: earlier releases, other targets, further tools, sweeps of limits
 	@$(GOTEST) -timeout 30m -run "$(SLOW_TESTS)" $$(bash tests/run/slow-tests folders)
 
 e2e: need-go ## the other end-to-end tests, and those of the tests' own tools
