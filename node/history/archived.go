@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"time"
 
 	"concordat/ledger"
@@ -48,7 +47,7 @@ func (r *Reader) blameArchive(seqno ledger.Seqno, err error) error {
 }
 
 func unavailableError(seqno ledger.Seqno, cause error) error {
-	e := frontend.Errorf(http.StatusServiceUnavailable, frontend.CodeArchiveUnavailable,
+	e := frontend.Unavailable(frontend.CodeArchiveUnavailable,
 		"The ledger file with transaction %d is in an archive, where the node cannot read it now. Ask again later.", seqno)
 	e.Header = []server.Field{{Name: "retry-after", Value: retryAfter}}
 	return fmt.Errorf("%w (%w)", e, cause)

@@ -30,7 +30,7 @@ func ExplainIndexError(err error) error {
 }
 
 func historyUnavailable(cause error, format string, args ...any) error {
-	response := frontend.Errorf(http.StatusServiceUnavailable, frontend.CodeHistoryUnavailable,
+	response := frontend.Unavailable(frontend.CodeHistoryUnavailable,
 		format, args...)
 	return fmt.Errorf("%w (%w)", response, cause)
 }

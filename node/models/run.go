@@ -29,7 +29,7 @@ const (
 )
 
 func unavailableError(code, format string, args ...any) error {
-	return frontend.Errorf(http.StatusServiceUnavailable, code, format, args...)
+	return frontend.Unavailable(code, format, args...)
 }
 
 var (

@@ -252,7 +252,7 @@ func TestARepeatWithoutAStoredResponseTimesOutLikeItsWrite(t *testing.T) {
 	fixture.Contains(t, first, "504 x-ms-ccf-transaction-id=2.1 ")
 	fixture.Equal(t, send(), first)
 	w.ledger.commitAll()
-	fixture.Contains(t, send(), "409 x-ms-ccf-transaction-id=2.1 ", CodeResponseNotStored)
+	fixture.Contains(t, send(), "409 x-concordat-first-status=200 x-ms-ccf-transaction-id=2.1 ", CodeResponseNotStored)
 }
 
 func TestAStaleRefusalRunsAgainDespiteAnUnusedCallback(t *testing.T) {

@@ -1,6 +1,7 @@
 package frontend
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -42,6 +43,7 @@ type Context struct {
 	Conflicts int
 
 	headRequest     *server.Request // the request itself while an endpoint for GET answers a HEAD
+	routes          *Routes         // the dynamic ones, as this run sees them; nil for none
 	tx              *kv.Tx
 	written         ledger.TxID
 	repeats         ledger.TxID // the transaction whose response this run sends again
@@ -191,6 +193,9 @@ func (c *Context) rewriteHeadAsGet() {
 	get.Method = http.MethodGet
 	c.Req, c.headRequest = &get, c.Req
 }
+
+// SentMethod returns the client's method, which is HEAD also while an endpoint for GET answers.
+func (c *Context) SentMethod() string { return cmp.Or(c.headRequest, c.Req).Method }
 
 // restoreHead undoes rewriteHeadAsGet.
 func (c *Context) restoreHead() {

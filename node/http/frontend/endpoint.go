@@ -72,6 +72,8 @@ type Endpoint struct {
 	// Auth lists the policies in the order in which they are tried; the first that succeeds names
 	// the caller. Without any, the endpoint is open to all and Context.Caller is nil.
 	Auth []Policy
+	// SignedTarget makes user_cose_sign1 refuse a message that leaves method or target unsigned.
+	SignedTarget bool
 
 	Mode       Mode
 	Forwarding Forwarding

@@ -3,6 +3,7 @@ package frontend
 import (
 	"errors"
 	"fmt"
+	"net/http"
 
 	"concordat/node/http/server"
 )
@@ -16,6 +17,8 @@ type Error struct {
 	Details []any
 	Header  []server.Field // beside content-type
 	Close   bool
+
+	ofNode bool // see Unavailable
 }
 
 func (e *Error) Error() string { return fmt.Sprintf("%d %s: %s", e.Status, e.Code, e.Message) }
@@ -33,6 +36,14 @@ func Errorf(status int, code, format string, args ...any) *Error {
 		msg = fmt.Sprintf(format, args...)
 	}
 	return &Error{Status: status, Code: code, Message: msg}
+}
+
+// Unavailable makes the 503 with which a service of the node fails inside a handler. Unlike an
+// application's own 503 it is no refusal: another node, or a later attempt, may succeed.
+func Unavailable(code, format string, args ...any) *Error {
+	e := Errorf(http.StatusServiceUnavailable, code, format, args...)
+	e.ofNode = true
+	return e
 }
 
 // Detail is an entry of an error's details list.

@@ -2,6 +2,7 @@ package frontend
 
 import (
 	"errors"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -92,4 +93,60 @@ func TestPagesMayReadTheHeadersOfErrors(t *testing.T) {
 		got := ask("GET", target, shop)
 		fixture.Equal(t, strings.Contains(got, "access-control-expose-headers: "+name), true, got)
 	}
+}
+
+func TestAHandlersAnswerSaysWhetherItWrote(t *testing.T) {
+	const yes, no = server.Wrote, server.WroteNothing
+	fails := func(path string, err error) Endpoint {
+		return Endpoint{Verb: "POST", Path: path, Handler: func(*Context) error { return err }}
+	}
+	for request, want := range map[string]server.Effect{
+		"POST /app/put": yes, "POST /app/kept": yes, "GET /app/get": no, "POST /app/fail": no,
+		"POST /app/dropped": no, "POST /app/plain": no, "POST /app/closed": no,
+		"POST /app/busy": "", "POST /app/cause": "", "POST /app/callback": "",
+		"POST /app/badresponse": "", "POST /app/nope": "", "GET /app/auth": "", "GET /node/state": "",
+	} {
+		p := newPair(t, nil)
+		p.at = newWorld(t, func(c *Config) {
+			c.addToApp(fails("/closed", Errorf(503, "Closed", "no")),
+				fails("/busy", Unavailable("Busy", "later")), fails("/cause", refusal.ErrNotPrimary))
+		})
+		method, target, _ := strings.Cut(request, " ")
+		fixture.Equal(t, p.at.call(method, target, "", server.HeaderAttempt, "a").Effect, want, request)
+		fixture.Equal(t, p.at.call(method, target, "").Effect, "", "for a client of CCF", request)
+	}
+}
+
+func TestOnlyAnAnswerThatWasWaitedForSaysThatItWrote(t *testing.T) {
+	p := newPair(t, nil)
+	fixture.Equal(t, p.call("POST", "/app/put", "", server.HeaderAttempt, "a").Effect, server.Wrote)
+	fixture.Equal(t, p.call("POST", "/app/fail", "", server.HeaderAttempt, "a").Effect,
+		server.WroteNothing)
+	for _, w := range []*world{p.world, p.at} {
+		r := w.call("POST", "/app/put", "", headerWait, shortWait)
+		fixture.Equal(t, r.Status, 504)
+		fixture.Equal(t, r.Effect, "")
+	}
+}
+
+func TestAResponseNamesItsAttempt(t *testing.T) {
+	w := newWorld(t, func(c *Config) {
+		c.addToApp(Endpoint{Verb: "POST", Path: "/forges", Handler: func(c *Context) error {
+			c.Resp.Set(server.HeaderReplyTo, "forged")
+			c.Resp.Set(server.HeaderWrote, "yes")
+			return nil
+		}})
+	})
+	ask := serve(t, &server.Interface{}, w.front.Handle)
+	post := func(target, attempt string) string {
+		return "POST " + target + " HTTP/1.1\r\nx-concordat-attempt: " + attempt + "\r\n"
+	}
+	const wait = "x-concordat-wait: " + shortWait + "\r\n\r\n"
+	got := ask(post("/forges", "a") + "\r\n" + post("/put", "b") + wait + post("/forges", "not a token") +
+		"\r\n" + post("/forges", strings.Repeat("x", 65)) + "\r\n" + post("/nope", "c") +
+		"connection: close\r\n\r\n")
+	said := regexp.MustCompile(`HTTP/1.1 \d+|x-concordat-(reply-to|wrote): \w+`).FindAllString(got, -1)
+	fixture.Equal(t, strings.Join(said, ", "), "HTTP/1.1 200, x-concordat-reply-to: a, "+
+		"x-concordat-wrote: no, HTTP/1.1 504, x-concordat-reply-to: b, HTTP/1.1 200, HTTP/1.1 200, "+
+		"HTTP/1.1 404, x-concordat-reply-to: c")
 }

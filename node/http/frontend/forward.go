@@ -146,17 +146,14 @@ func pingPrimary(ctx context.Context, f Forwarder, id string,
 }
 
 func (c *Context) buildForwardedRequest(budget time.Duration) *ForwardedRequest {
-	method := c.Req.Method
-	if c.headRequest != nil {
-		method = c.headRequest.Method
-	}
 	var client [16]byte
 	if c.takesTurns() {
 		client = c.Session.ClientAddress()
 	}
 	return &ForwardedRequest{
 		View: c.Session.View, Timeout: budget, Peer: c.Session.PeerDER, Client: client,
-		Method: method, Target: c.Req.Target, Fields: c.fieldsToForward(), Body: c.Req.Body,
+		Method: c.SentMethod(), Target: c.Req.Target, Fields: c.fieldsToForward(),
+		Body: c.Req.Body,
 	}
 }
 
@@ -251,7 +248,7 @@ func (f *Frontend) Forwarded(call context.Context, raw []byte) ([]byte, error) {
 	f.serveWithRetries(c)
 	c.reportIgnoredKey()
 	c.reportExecution()
-	c.Resp.SetExecutedHeader()
+	c.Resp.SetNodeHeaders("") // only the node that the client talks to names the attempt
 	if lease := c.Resp.Lease; lease != nil {
 		context.AfterFunc(call, lease.Release)
 	}

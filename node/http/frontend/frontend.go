@@ -14,6 +14,7 @@ import (
 	"concordat/ledger/txtime"
 	"concordat/node/admission"
 	"concordat/node/budget"
+	"concordat/node/http/idempotency"
 	"concordat/node/http/server"
 	"concordat/node/metrics"
 )
@@ -102,7 +103,7 @@ type Frontend struct {
 	queue     conflictQueue
 	slowSlots chan struct{}   // one for each slow request that waits for the primary's response
 	forwards  *admission.Gate // admits the writes that a backup forwards
-	keys      keyIndex
+	keys      *idempotency.Store
 	times     txtime.Issuer
 }
 
@@ -122,7 +123,7 @@ func New(cfg Config) (*Frontend, error) {
 		pollSlots: make(chan struct{}, maxPolls),
 		slowSlots: make(chan struct{}, maxSlowForwards),
 		forwards:  admission.NewGate(maxForwardedWrites),
-		keys:      keyIndex{slots: retainedResponses},
+		keys:      idempotency.NewStore(idempotency.Slots),
 	}
 	for _, a := range cfg.Actors {
 		routes := newRoutes(a.Name, a.Endpoints, false)

@@ -2,19 +2,21 @@ package frontend
 
 import (
 	"bytes"
-	"crypto/sha256"
+	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
+	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/base/jsondoc"
+	"concordat/node/http/idempotency"
 	"concordat/node/http/server"
 )
 
-// This file answers the repeat of a request with the first response (DESIGN.md, Repeated requests;
-// the table is in docs/spec/http.md). The response is stored by the transaction that it belongs
-// to, so both are replicated, rolled back and recovered together.
+// This file answers the repeat of a request with the first response (docs/spec/http.md, Repeated
+// requests). Package idempotency stores it in the transaction that it belongs to, so both are
+// replicated, rolled back and recovered together.
 
 // Idempotency lets the clients of an endpoint repeat a write safely.
 type Idempotency struct {
@@ -28,7 +30,9 @@ type Idempotency struct {
 const HeaderIdempotencyKey = "idempotency-key"
 
 const (
-	headerReplayed = "idempotent-replayed"
+	headerReplayed = idempotency.LabelHeader
+	// headerFirstStatus has the status of a response that was not stored.
+	headerFirstStatus = "x-concordat-first-status"
 	// headerKeyEffect tells the client of a key that has no effect.
 	headerKeyEffect = "x-concordat-idempotency"
 	// headerAzureID has a new UUID for each request, unless the program chose a name to trace by.
@@ -36,25 +40,14 @@ const (
 
 	maxIdempotencyKey = 255
 	maxStoredResponse = 8 << 10 // headers and body
+	maxStoredHeaders  = maxFields - idempotency.AddedHeaders
 )
-
-// shortDigest is half of a SHA-256. A collision concerns only its maker, and the key of another
-// caller takes a second preimage.
-type shortDigest [16]byte
 
 // keyedRequest is a request that has a key.
 type keyedRequest struct {
-	// key covers endpoint, caller and key, and the request of an app's own request id.
-	key shortDigest
-	// legacyKey also covers blanks around the key, and the request of a request id.
-	legacyKey shortDigest
-	request   shortDigest
-	owner     shortDigest
-	time      unixMillis  // 0 unless the key is a UUIDv7
-	standsIn  bool        // the key is a request id
-	view      ledger.View // in which it runs
-	reuses    *foundRow   // of another request with this request id
-	write     ringWrite
+	idempotency.Request
+	standsIn bool             // the key is a request id
+	reuses   *idempotency.Row // of another request with this request id
 }
 
 // replayResponse answers the repeat of a request, for an authenticated caller.
@@ -64,20 +57,17 @@ func (c *Context) replayResponse() (replayed bool, err error) {
 	if k == nil {
 		return false, err
 	}
-	row, err := c.findRow(&k.key)
-	if row == nil && err == nil && k.legacyKey != k.key {
-		row, err = c.findRow(&k.legacyKey)
-	}
+	row, err := c.Frontend.keys.Find(c.Ledger(), c.Tx(), &k.Request)
 	switch {
 	case err != nil:
-		return false, err
+		return false, explainUnknownOutcome(err)
 	case row == nil:
-		return false, c.checkHorizon()
-	case row.kind == rowOfReusedID:
+		return false, nil
+	case row.Kind == idempotency.KindReusedID:
 		c.keyed = nil
 		return false, nil
-	case row.request == k.request:
-		return true, c.respondAsBefore(row.response, row.seqno)
+	case row.Content == k.Content:
+		return true, c.respondAsBefore(row)
 	case k.standsIn:
 		k.reuses = row
 		return false, nil
@@ -86,46 +76,21 @@ func (c *Context) replayResponse() (replayed bool, err error) {
 		"This Idempotency-Key was used for another request: send a new key with each new request.")
 }
 
-// digestKeyedRequest returns nil for a request without a key.
-func (c *Context) digestKeyedRequest() (*keyedRequest, error) {
-	if c.Endpoint.Idempotency == nil || c.Ledger() == nil {
-		return nil, nil
+// explainUnknownOutcome returns the response to a key of which the store cannot tell whether it is
+// new. Other errors stay as they are.
+func explainUnknownOutcome(err error) error {
+	const advice = "which leaves the outcome unknown: check whether an earlier attempt wrote, and only then send a new key."
+	if e, ok := errors.AsType[*idempotency.ExpiredError](err); ok {
+		return Errorf(http.StatusConflict, CodeOutcomeUnknown,
+			"This key is dated before %s, so the service may have forgotten it, %s",
+			e.Horizon.Format(time.RFC3339), advice)
 	}
-	header, key, err := c.Endpoint.Idempotency.findKey(c.Req)
-	if key == "" {
-		return nil, err
+	if errors.Is(err, idempotency.ErrOtherRoute) {
+		return Errorf(http.StatusConflict, CodeOutcomeUnknown,
+			"A node of 0.4.0 may have stored this key under an earlier route of the application, %s",
+			advice)
 	}
-	k := &keyedRequest{
-		owner: ownerOf(c.Caller), time: parseKeyTime(key),
-		standsIn: header != HeaderIdempotencyKey, view: c.Ledger().View(),
-	}
-	body := sha256.Sum256(c.Req.Body)
-	b := appendTexts(make([]byte, 0, 512), c.Local, c.Query.Raw, c.Req.Get(contentType))
-	k.request = digestShort(append(b, body[:]...))
-
-	b = c.appendKey(b[:0], header, key)
-	k.key = digestShort(b)
-	if k.standsIn && header != headerAzureID {
-		k.key = digestShort(append(b, k.request[:]...))
-	}
-
-	untrimmed := c.Req.Get(header)
-	if !k.standsIn {
-		untrimmed = unquoteKey(untrimmed)
-	}
-	if untrimmed != key {
-		b = c.appendKey(b[:0], header, untrimmed)
-	}
-	if k.standsIn {
-		b = append(b, k.request[:]...)
-	}
-	k.legacyKey = digestShort(b)
-	return k, nil
-}
-
-func (c *Context) appendKey(b []byte, header, key string) []byte {
-	b = appendTexts(b, c.Endpoint.Verb, c.Endpoint.fullPath, header, key)
-	return c.appendCaller(b, c.Caller)
+	return err
 }
 
 // findKey returns a request's key and the header that has it; "" for none.
@@ -142,7 +107,7 @@ func (i *Idempotency) findKey(req *server.Request) (header, key string, err erro
 	}
 	for _, name := range i.RequestIDs {
 		id := strings.Trim(req.Get(name), blanks)
-		if id != "" && (name != headerAzureID || parseUUID(id) != [16]byte{}) {
+		if id != "" && (name != headerAzureID || idempotency.ParseUUID(id) != [16]byte{}) {
 			return name, id, nil
 		}
 	}
@@ -192,42 +157,6 @@ func (c *Context) reportIgnoredKey() {
 	}
 }
 
-// appendCaller appends what tells a caller from all others, and outlasts a renewed token.
-func (c *Context) appendCaller(b []byte, id *Identity) []byte {
-	switch {
-	case id == nil:
-	case len(id.Names) > 0:
-		b = appendTexts(b, "all", id.Policy)
-		for _, name := range id.Names {
-			b = c.appendCaller(b, id.Each[name])
-		}
-		return b
-	case id.JWT != nil && id.JWT.Subject != "":
-		// Only handlers check these claims, and they do not run for a repeat.
-		if claims, err := jsondoc.Parse(id.JWT.Payload); err == nil {
-			b = appendBytes(appendTexts(b, "for"),
-				claims.Get("aud").Append(append(claims.Get("iss").Append(nil), ',')))
-		}
-		return appendTexts(b, "subject", id.JWT.KeyIssuer, id.JWT.Subject)
-	case id.ID != "":
-		return appendTexts(b, "id", id.Policy, id.stableID())
-	}
-	// The handler may know more than the policy.
-	return appendTexts(b, "credentials", c.Session.PeerID(), c.Req.Get("authorization"))
-}
-
-func appendTexts(b []byte, texts ...string) []byte {
-	for _, text := range texts {
-		b = appendBytes(b, text)
-	}
-	return b
-}
-
-func digestShort(b []byte) shortDigest {
-	sum := sha256.Sum256(b)
-	return shortDigest(sum[:])
-}
-
 // findTxID returns the id of the transaction that has a seqno in the history of a snapshot. It
 // returns false when the snapshot was rolled back: the seqno may be that of another one by now.
 func findTxID(l Ledger, snapshot ledger.TxID, seqno ledger.Seqno) (ledger.TxID, bool) {
@@ -243,26 +172,73 @@ func findTxID(l Ledger, snapshot ledger.TxID, seqno ledger.Seqno) (ledger.TxID, 
 	return ledger.TxID{}, false
 }
 
-// respondAsBefore answers with the response that the transaction at a seqno has stored.
-func (c *Context) respondAsBefore(stored []byte, seqno ledger.Seqno) error {
-	first, ok := findTxID(c.Ledger(), c.tx.SnapshotID(), seqno)
+// respondAsBefore answers with the response that a row has.
+func (c *Context) respondAsBefore(row *idempotency.Row) error {
+	first, ok := findTxID(c.Ledger(), c.tx.SnapshotID(), row.Seqno)
 	if !ok {
 		return errStaleSnapshot
 	}
 	c.repeats = first
-	if len(stored) == 0 {
+	in, err := ParseForwardedResponse(row.Response)
+	if row.Kind == idempotency.KindTooLarge {
 		e := Errorf(http.StatusConflict, CodeResponseNotStored,
 			"This request was executed as transaction %s, but its response was too large to store: ask for the status of that transaction.", first)
 		e.Header = append(e.Header, headerField(headerTxID, first.String()))
-		return e
+		for _, f := range in.Fields { // none in a row from before 0.4.0
+			if f.Name == headerFirstStatus {
+				e.Header = append(e.Header, f)
+			}
+		}
+		return handlerFailure{e} // it stands for the handler's answer
 	}
-	in, err := ParseForwardedResponse(stored)
 	if err != nil {
 		return fmt.Errorf("the stored response of transaction %s: %w", first, err)
 	}
 	c.Resp.Reset()
 	c.Resp.Status, c.Resp.Body = in.Status, bytes.Clone(in.Body)
 	c.Resp.Fields = append(c.Resp.Fields, in.Fields...)
+	c.Resp.Del(idempotency.AliasesHeader)
 	c.Resp.Set(headerReplayed, "true")
 	return nil
+}
+
+// storeResponse adds the response to the writes of a request with a key. endKeyedWrite must follow.
+func (c *Context) storeResponse() error {
+	k, resp := c.keyed, c.Resp
+	if k == nil {
+		return nil
+	}
+	c.opts.View = k.View
+	kind := idempotency.KindResponse
+	if k.reuses != nil || resp.Stream != nil || len(resp.Fields) > maxStoredHeaders ||
+		resp.Size()-proofHeaderSize(resp) > maxStoredResponse {
+		kind, resp = idempotency.KindTooLarge, notStoredResponse(resp.Status)
+	}
+	stored := ForwardedResponse{Status: resp.Status, Fields: resp.Fields, Body: resp.Body, Length: -1}
+	response, err := stored.Marshal()
+	if err != nil {
+		return err
+	}
+	if k.reuses != nil {
+		c.Frontend.keys.MarkReused(c.tx, &k.Request, k.reuses, response)
+		return nil
+	}
+	return c.Frontend.keys.Put(c.Ledger(), c.tx, &k.Request, kind, response)
+}
+
+// notStoredResponse takes the place of a response with this status. Only nodes before 0.4.0 send it
+// as it is.
+func notStoredResponse(status int) *server.Response {
+	var resp server.Response
+	Errorf(http.StatusConflict, CodeResponseNotStored,
+		"This request was executed, but its response was not stored.").fillResponse(&resp, nil)
+	resp.Set(headerFirstStatus, strconv.Itoa(status))
+	return &resp
+}
+
+// endKeyedWrite tells the store whether the writes of storeResponse were sequenced.
+func (c *Context) endKeyedWrite() {
+	if k := c.keyed; k != nil {
+		c.Frontend.keys.End(&k.Request, !c.written.IsZero())
+	}
 }

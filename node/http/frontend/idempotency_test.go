@@ -9,6 +9,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/refusal"
+	"concordat/node/http/idempotency"
 	"concordat/node/http/server"
 	"concordat/tests/fixture"
 )
@@ -38,7 +39,8 @@ func (headerPolicy) Authenticate(c *Context) (*Identity, error) {
 // keyedWorld has endpoints that write without reading, and answer with the number of their runs.
 type keyedWorld struct {
 	*world
-	runs int
+	runs  int
+	slots uint64 // 0 for the usual number
 }
 
 func newKeyedWorld(t testing.TB) *keyedWorld {
@@ -59,6 +61,9 @@ func newKeyedWorld(t testing.TB) *keyedWorld {
 			fallthrough
 		case "refused":
 			return Errorf(400, "X", "%s", body)
+		case "denied":
+			c.SetApplyWrites(true)
+			return c.Raw(403, "", make([]byte, maxStoredResponse+1))
 		case "fits":
 			return c.Raw(200, "", make([]byte, maxStoredResponse))
 		case "large":
@@ -87,7 +92,7 @@ func (w *keyedWorld) post(body string, header ...string) string {
 func (w *keyedWorld) rows() int {
 	tx := w.ledger.Begin()
 	defer tx.Release()
-	return tx.Map(IdempotencyTable).Size()
+	return tx.Map(idempotency.Table).Size()
 }
 
 func executed(id string, run int) string {
@@ -271,8 +276,11 @@ func TestALargeResponseIsNotStoredAndNotWrittenAgain(t *testing.T) {
 	}
 	fixture.Equal(t, w.call("POST", "/app/once/large", "x", keyHeader, "b").Status, 200)
 	fixture.Contains(t, w.send("POST", "/app/once/large", "x", keyHeader, "b"),
-		`409 x-ms-ccf-transaction-id=2.2 {"error":{"code":"ResponseNotStored"`)
-	fixture.Equal(t, w.runs, 2)
+		`409 x-concordat-first-status=200 x-ms-ccf-transaction-id=2.2 {"error":{"code":"ResponseNotStored"`)
+	w.call("POST", "/app/once/denied", "x", keyHeader, "c")
+	r := w.call("POST", "/app/once/denied", "x", keyHeader, "c", server.HeaderAttempt, "a")
+	fixture.Equal(t, fmt.Sprint(r.Status, " ", r.Get(headerFirstStatus), " ", r.Effect), "409 403 yes")
+	fixture.Equal(t, w.runs, 3)
 }
 
 func TestOnlyAttemptsOfOneRequestConflict(t *testing.T) {
@@ -300,11 +308,11 @@ func TestARepeatWaitsForTheFirstTransaction(t *testing.T) {
 func TestTheOldestResponseExpires(t *testing.T) {
 	const slots = 4
 	w := newKeyedWorld(t)
-	w.front.keys.slots = slots
+	w.setSlots(slots)
 	for i := range 3 * slots {
 		switch i {
 		case slots + 1: // another primary, which has only the table
-			w.front.keys = keyIndex{slots: slots}
+			w.replacePrimary()
 		case 2 * slots: // conflicts use up no rows
 			w.ledger.conflicts = 2
 		}
@@ -314,7 +322,6 @@ func TestTheOldestResponseExpires(t *testing.T) {
 				fmt.Sprintf("replayed=true location=/here x-ms-ccf-transaction-id=2.%d ", old+1))
 		}
 		fixture.Equal(t, w.rows(), min(i+1, slots))
-		fixture.Equal(t, len(w.front.keys.numbers) <= 2*slots, true, "the index has two laps")
 	}
 	fixture.Equal(t, w.post("x", keyHeader, "7"), executed("2.13", 15))
 }
@@ -322,7 +329,7 @@ func TestTheOldestResponseExpires(t *testing.T) {
 // The age of a key counts from its first attempt, even if that wrote nothing.
 func TestARetryDoesNotRenewAKey(t *testing.T) {
 	w := newKeyedWorld(t)
-	w.front.keys.slots = 2
+	w.setSlots(2)
 	w.ledger.refuse = refusal.ErrTooManyPending
 	fixture.Contains(t, w.post("x", keyHeader, "a"), "503 ")
 	w.ledger.refuse = nil
@@ -335,7 +342,7 @@ func TestARetryDoesNotRenewAKey(t *testing.T) {
 // A write that fails leaves the old row in its place, and has moved no horizon.
 func TestRowsThatWereNotReplacedStillAnswer(t *testing.T) {
 	w := newKeyedWorld(t)
-	w.front.keys.slots = 2
+	w.setSlots(2)
 	w.before = func() { // a second attempt overtakes the first
 		w.post("x", keyHeader, "a")
 		w.ledger.refuse = refusal.ErrTooManyPending
@@ -361,7 +368,9 @@ func TestTheIndexHoldsForOneView(t *testing.T) {
 
 	w.ledger.rollback(2)
 	w.ledger.backup = true
-	_, _, err := w.front.keys.findNumber(w.ledger, w.ledger.View(), shortDigest{})
+	tx := w.ledger.Begin()
+	defer tx.Release()
+	_, err := w.front.keys.Find(w.ledger, tx, &idempotency.Request{View: w.ledger.View()})
 	fixture.Equal(t, err, refusal.ErrNotPrimary)
 }
 
@@ -392,17 +401,16 @@ func TestStoredRowOfARequest(t *testing.T) {
 	w.post("x", keyHeader, "a", "user", "u")
 	tx := w.ledger.Begin()
 	defer tx.Release()
-	row, _ := tx.Map(IdempotencyTable).Get([]byte{0, 0, 0, 0})
+	row, _ := tx.Map(idempotency.Table).Get([]byte{0, 0, 0, 0})
 	fixture.Equal(t, hex.EncodeToString(row), "0000000000000000"+
 		"6488ff6f9dcbc8f42691f6ed5a400c43"+"c0717e15847ebbbe67214dfa933c6992"+
-		"0100c900000000000000000003000000"+
+		"0100c900000000000000000004000000"+
 		"130000006964656d706f74656e742d7265706c6179656429000000"+
 		"6488ff6f9dcbc8f42691f6ed5a400c43"+"8cd12dbf238e94ba48b5acb3c2e37cba"+"0000000000000000"+"00"+
+		"13000000782d636f6e636f726461742d616c696173657340000000"+
+		hex.EncodeToString([]byte("dac015baa55854fff09118056f2b4374"+strings.Repeat("0", 32)))+
 		"080000006c6f636174696f6e050000002f686572650c0000"+
 		"00636f6e74656e742d747970650a000000746578742f706c61696e0500000072756e2031")
-	fixture.Equal(t, hex.EncodeToString(w.front.keys.rowKey(100_258)), "00000102")
-	_, err := decodeStoredRow(row[:rowHeadSize-1])
-	fixture.Equal(t, err, errStoredRow)
 }
 
 // Measures a write with a key of its own, beside one without.

@@ -124,7 +124,7 @@ func (c *Context) respondWithError(err error) {
 	e := toHTTPError(err)
 	e.fillResponse(c.Resp, c.errorProtocol())
 	c.responseStyle().renderError(e, c.Resp)
-	c.execution.dropped = dropsRun(err)
+	c.execution.dropped, c.execution.answered = dropsRun(err), c.isHandlersAnswer(err)
 	c.traceException(err)
 }
 

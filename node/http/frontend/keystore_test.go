@@ -1,15 +1,18 @@
 package frontend
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"concordat/ledger/refusal"
+	"concordat/node/http/idempotency"
 	"concordat/node/http/server"
 	"concordat/tests/fixture"
 )
@@ -25,12 +28,18 @@ func keyAt(lead time.Duration) string {
 // newSmallRing has a reserve from 100 slots on.
 func newSmallRing(t *testing.T, slots uint64) *keyedWorld {
 	w := newKeyedWorld(t)
-	w.front.keys.slots = slots
+	w.setSlots(slots)
 	return w
 }
 
 // replacePrimary leaves only the tables, as an election, a snapshot or a recovery does.
-func (w *keyedWorld) replacePrimary() { w.front.keys = keyIndex{slots: w.front.keys.slots} }
+func (w *keyedWorld) replacePrimary() { w.setSlots(cmp.Or(w.slots, idempotency.Slots)) }
+
+func (w *keyedWorld) setSlots(slots uint64) {
+	w.slots, w.front.keys = slots, idempotency.NewStore(slots)
+}
+
+func rowKey(slot uint64) []byte { return binary.BigEndian.AppendUint32(nil, uint32(slot)) }
 
 func (w *keyedWorld) postAs(user, key string) string {
 	return w.post("x", "user", user, keyHeader, key)
@@ -61,11 +70,11 @@ func (w *keyedWorld) putLegacyRow(number uint64, header, value string) {
 	if header != keyHeader {
 		b = append(b, request...)
 	}
-	key := digestShort(b)
+	key := idempotency.Sum(b)
 	response := ForwardedResponse{Status: 200, Body: []byte("legacy"), Length: -1}
 	row := append(append(binary.LittleEndian.AppendUint64(nil, number), key[:]...), request...)
 	row = append(row, fixture.Must(response.Marshal())(w.t)...)
-	w.putRow(IdempotencyTable, w.front.keys.rowKey(number), row)
+	w.putRow(idempotency.Table, rowKey(number%w.slots), row)
 }
 
 func TestAForgottenKeyWithATimeIsRefused(t *testing.T) {
@@ -142,7 +151,7 @@ func TestAFullReserveTakesFromTheLargestShare(t *testing.T) {
 	fixture.Contains(t, w.postAs("0", first), outcomeUnknown)
 	tx := w.ledger.Begin()
 	defer tx.Release()
-	fixture.Equal(t, tx.Map(reserveTable).Size(), 100)
+	fixture.Equal(t, tx.Map(idempotency.ReserveTable).Size(), 100)
 }
 
 func TestLegacyRowsAnswerAndThenAreRefused(t *testing.T) {
@@ -160,18 +169,11 @@ func TestLegacyRowsAnswerAndThenAreRefused(t *testing.T) {
 
 func TestAnOlderPrimaryMayHaveReplacedAnyRow(t *testing.T) {
 	w, key := newSmallRing(t, 4), keyAt(-time.Hour)
-	upgrade := legacyHorizon{time: 1, end: 1}
-	w.putRow(horizonTable, legacyOwner[:], upgrade.unstoredRow())
+	one := binary.LittleEndian.AppendUint64(nil, 1) // as the time, and as the end of legacy rows
+	w.putRow(idempotency.HorizonTable, make([]byte, 16), slices.Concat(one, one))
 	w.expectRun("u", key)
 	w.putLegacyRow(4, keyHeader, "a")
 	fixture.Contains(t, w.postAs("u", key), outcomeUnknown)
-}
-
-func TestTheLegacyHorizonFollowsACorrectedClock(t *testing.T) {
-	x := keyIndex{slots: 4, next: 5, legacy: legacyHorizon{time: 900_000, stored: true}}
-	fixture.Equal(t, x.legacyHorizonAt(5000), 5000-minLap)
-	fixture.Equal(t, x.legacyHorizonAt(60_000), 5000)
-	fixture.Equal(t, x.legacy.stored, false)
 }
 
 // Writers race with the same keys while rows move and writes fail.
@@ -185,7 +187,7 @@ func TestNoKeyWithATimeWritesTwice(t *testing.T) {
 			},
 		})
 	})
-	w.front.keys.slots = 100
+	w.front.keys = idempotency.NewStore(100)
 	w.ledger.submitted = func() {
 		w.ledger.refuse = []error{refusal.ErrTooManyPending, nil, nil, nil}[rand.IntN(4)]
 	}
@@ -217,20 +219,97 @@ func TestNoKeyWithATimeWritesTwice(t *testing.T) {
 	writers.Wait()
 	tx := w.ledger.Begin()
 	defer tx.Release()
-	fixture.Equal(t, tx.Map(reserveTable).Size(), 100)
+	fixture.Equal(t, tx.Map(idempotency.ReserveTable).Size(), 100)
 }
 
-func FuzzKeysAndRows(f *testing.F) {
-	f.Add([]byte(keyAt(0)))
-	f.Add(encodeReservedRow(1, storedRow{}.encodeRefusal(rowTooLarge)))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		if id := parseUUID(string(b)); id != [16]byte{} {
-			text := fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
-			fixture.Equal(t, text, strings.ToLower(string(b)))
+// updateApp deploys an application with one endpoint, which answers with the number of its runs.
+func (w *keyedWorld) updateApp(path string, auth ...Policy) {
+	w.app.routes = NewRoutes("app", []Endpoint{{
+		Verb: "POST", Path: path, Auth: auth, Idempotency: &Idempotency{RequestIDs: []string{"x-id"}},
+		Handler: func(c *Context) error {
+			w.runs++
+			c.Tx().Map("m").Put([]byte("k"), nil)
+			return c.Raw(200, "", fmt.Append(nil, "run ", w.runs))
+		},
+	}})
+}
+
+func TestAKeyFollowsItsRequestToAnotherRoute(t *testing.T) {
+	for _, header := range []string{keyHeader, "x-id"} {
+		w := newSmallRing(t, 200)
+		pay := func(key, token string) string {
+			return w.send("POST", "/app/pay/rent", "x", header, key, "issuer", "i", "subject", "s",
+				"authorization", token)
 		}
-		if _, row, err := decodeReservedRow(b); err == nil {
-			again := fixture.Must(decodeStoredRow(row.encode(&server.Response{Status: 200})))(t)
-			fixture.Equal(t, again.rowLabel, row.rowLabel)
+		paths := []string{"/pay/{id}", "/pay/{account}", "/pay/rent", "/{any}/{thing}", "/pay/{id}"}
+		for i, path := range paths {
+			w.updateApp(path, headerPolicy{})
+			switch i {
+			case 2:
+				w.flood("greedy", 250) // the first rows move to the reserve
+			case 3:
+				w.replacePrimary()
+			}
+			for earlier := range i {
+				got := pay(fmt.Sprint(earlier), "renewed "+path)
+				fixture.Contains(t, got, "200 idempotent-replayed=true x-ms-ccf-transaction-id=")
+			}
+			runs := w.runs
+			pay(fmt.Sprint(i), "first")
+			fixture.Equal(t, w.runs, runs+1, "a new key", path)
 		}
-	})
+	}
+}
+
+func TestAnUpdateKeepsCallersAndRequestsApart(t *testing.T) {
+	w := newKeyedWorld(t)
+	pay := func(user, path, body string) string {
+		return w.send("POST", path, body, keyHeader, "k", "user", user)
+	}
+	w.updateApp("/pay/{id}", headerPolicy{})
+	pay("a", "/pay/rent", "x")
+	w.updateApp("/pay/{account}", headerPolicy{})
+	fixture.Contains(t, pay("a", "/pay/rent", "y"), CodeIdempotencyKeyReused)
+	fixture.Contains(t, pay("b", "/pay/rent", "x"), "run 2")
+}
+
+func TestAKeyFollowsItsRequestToAnotherPolicy(t *testing.T) {
+	w := newKeyedWorld(t)
+	pay := func(cert byte) string {
+		s := server.NewSession(w.session.Interface, "", []byte{cert})
+		return w.sendOn(s, "POST", "/pay", "x", keyHeader, "k")
+	}
+	for _, name := range []string{"user_cert", "member_cert", "no_auth"} {
+		w.updateApp("/pay", fixedPolicy{name: name})
+		fixture.Contains(t, pay(1), "run 1")
+	}
+	w.updateApp("/pay")
+	fixture.Contains(t, pay(1), "run 1")
+	fixture.Contains(t, pay(2), "run 2")
+	w.updateApp("/pay", fixedPolicy{name: "custom"}) // it may know more than the request shows
+	fixture.Contains(t, pay(1), "run 3")
+}
+
+// removeAliases makes the first row one that 0.4.0 has stored.
+func (w *keyedWorld) removeAliases() {
+	const rowHeadSize = 40
+	tx := w.ledger.Begin()
+	row, _ := tx.Map(idempotency.Table).Get(rowKey(0))
+	tx.Release()
+	response := fixture.Must(ParseForwardedResponse(row[rowHeadSize:]))(w.t)
+	response.Fields = slices.Delete(response.Fields, 1, 2)
+	w.putRow(idempotency.Table, rowKey(0),
+		slices.Concat(row[:rowHeadSize], fixture.Must(response.Marshal())(w.t)))
+}
+
+func TestARowWithoutAliasesNeverRunsTwice(t *testing.T) {
+	w, key := newKeyedWorld(t), keyAt(0)
+	pay := func(key string) string { return w.send("POST", "/pay/rent", "x", keyHeader, key) }
+	w.updateApp("/pay/{id}")
+	pay(key)
+	w.removeAliases()
+	fixture.Contains(t, pay(key), "replayed=true", "run 1")
+	w.updateApp("/pay/{account}")
+	fixture.Contains(t, pay(key), "409 ", outcomeUnknown, "0.4.0")
+	fixture.Contains(t, pay(keyAt(time.Second)), "run 2")
 }

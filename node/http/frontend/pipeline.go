@@ -157,7 +157,7 @@ func (c *Context) resolveEndpoint(a *compiledActor) (done bool, err error) {
 	if err != nil {
 		return true, lookupError(err)
 	}
-	if dynamic != nil {
+	if c.routes = dynamic; dynamic != nil {
 		if c.Endpoint, c.Params, err = dynamic.findEndpoint(c.Req.Method, c.Local); err != nil {
 			return true, lookupError(err)
 		}
@@ -246,7 +246,7 @@ func notAllowed(allow, format string, args ...any) *Error {
 func (c *Context) authenticateAndHandle() (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = c.panicError(p)
+			err = handlerFailure{c.panicError(p)}
 		}
 		if c.lacksTime() { // whatever the handler made of it
 			err = errNoTime

@@ -11,6 +11,7 @@ import (
 	"concordat/ledger/answer"
 	"concordat/ledger/cose"
 	"concordat/ledger/refusal"
+	"concordat/node/http/idempotency"
 	"concordat/node/http/server"
 )
 
@@ -105,7 +106,7 @@ func (c *Context) reasonAgainstProof() string {
 	switch status := c.Resp.Status; {
 	case !c.wait.proof:
 		return answer.UnprovenNotRequested
-	case ownerOf(c.Caller) == anonymousOwner:
+	case ownerOf(c.Caller) == idempotency.AnonymousOwner:
 		return answer.UnprovenAnonymous
 	case status == http.StatusUnauthorized || status == http.StatusTooManyRequests ||
 		status >= http.StatusInternalServerError:

@@ -3,6 +3,7 @@ package frontend
 import (
 	"cmp"
 	"fmt"
+	"hash/maphash"
 	"regexp"
 	"slices"
 	"strings"
@@ -135,6 +136,7 @@ type Routes struct {
 	err       error
 	fallback  *Routes
 	style     *Style // the first that an endpoint has
+	digest    uint64 // see fingerprint
 }
 
 // Hides lists the endpoints of the set below that these routes replace, as "GET /path".
@@ -178,6 +180,7 @@ func newRoutes(actorName string, endpoints []Endpoint, dynamic bool) *Routes {
 		e := &r.all[i]
 		e.fullPath = "/" + actorName + e.Path
 		r.style = cmp.Or(r.style, e.Style)
+		r.digest += e.digestRoute()
 		if verbOrder(e.Verb) < 0 && r.err == nil {
 			r.err = fmt.Errorf("Unknown HTTP method '%s'", e.Verb) // CCF's text
 		}
@@ -190,6 +193,25 @@ func newRoutes(actorName string, endpoints []Endpoint, dynamic bool) *Routes {
 		}
 	}
 	return r
+}
+
+// fingerprint changes when a path may be served under another template or other policies, which
+// are part of stored idempotency keys. It holds within one process, and routes may be nil.
+func (r *Routes) fingerprint() (sum uint64) {
+	for ; r != nil; r = r.fallback {
+		sum = 31*sum + r.digest
+	}
+	return sum
+}
+
+var routeSeed = maphash.MakeSeed()
+
+func (e *Endpoint) digestRoute() uint64 {
+	b := appendTexts(nil, e.Verb, e.fullPath)
+	for _, p := range e.Auth {
+		b = appendBytes(b, p.Name())
+	}
+	return maphash.Bytes(routeSeed, b)
 }
 
 // firstError returns the first error of the endpoints.

@@ -72,6 +72,7 @@ type waitOptions struct {
 	proof              bool // implies receipt; see proof.go
 	idempotent         bool // the request may run only if a repeat is safe
 	format             ReceiptFormat
+	namesFormat        bool // the client has chosen it
 	timeout            time.Duration
 }
 
@@ -108,10 +109,10 @@ func (w *waitOptions) parseOption(text string) (ok bool) {
 		w.idempotent = true
 		return true
 	case "format=json":
-		w.format = ReceiptJSON
+		w.format, w.namesFormat = ReceiptJSON, true
 		return w.receipt
 	case "format=cose":
-		w.format = ReceiptCOSE
+		w.format, w.namesFormat = ReceiptCOSE, true
 		return w.receipt
 	}
 	_, w.timeout, ok = cutTimeout(";"+text, defaultWaitTimeout)
@@ -157,6 +158,9 @@ func (c *Context) deferUntilCommit(id ledger.TxID) {
 	}
 	a.inBody, a.bodyFormat = c.effectiveAfter() == AfterCommitReceipt, c.Endpoint.Receipt
 	a.waits, a.protocol, a.style = waits, c.Endpoint.protocol, c.Endpoint.Style
+	if c.wait.receipt {
+		a.headLimit, a.onlyOwn = parseHeadLimit(c.Req), c.Req.Attempt() != ""
+	}
 	if finishes {
 		a.finisher = c.detachForFinish()
 	}
@@ -195,6 +199,8 @@ type commitWaiter struct {
 	style           *Style
 	inBody          bool // the endpoint declares a receipt
 	bodyFormat      ReceiptFormat
+	headLimit       headLimit
+	onlyOwn         bool      // the client wants no receipt of a transaction that was only read
 	protocol        *Protocol // of the endpoint
 	ctx             context.Context
 	deadline        time.Time
@@ -231,17 +237,14 @@ func (a *commitWaiter) addReceipts(ctx context.Context, resp *server.Response) e
 		}
 		a.addDeclaredReceipt(resp, r)
 	}
-	if a.wait.proof && resp.Get(answer.Header) == "" {
+	unproven := resp.Get(answer.Header) == ""
+	if unproven && (a.wait.proof || a.onlyOwn && resp.Effect == server.WroteNothing) {
 		return nil // the receipt would prove something else
 	}
-	if a.wait.receipt {
-		r, err := a.buildReceipt(ctx, a.wait.format)
-		if err != nil {
-			return err
-		}
-		setReceiptHeader(resp, r)
+	if !a.wait.receipt {
+		return nil
 	}
-	return nil
+	return a.addRequestedReceipt(ctx, resp)
 }
 
 // buildReceipt returns nil for a signature transaction, which has no COSE proof. A handler that

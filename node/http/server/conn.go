@@ -70,10 +70,11 @@ type deferredResponse struct {
 type requestTraits struct {
 	isHead     bool   // a HEAD request
 	corsOrigin string // see CORS
+	attempt    string // see HeaderAttempt
 }
 
 func (c *conn) requestTraits() requestTraits {
-	a := requestTraits{isHead: c.req.Method == "HEAD"}
+	a := requestTraits{isHead: c.req.Method == "HEAD", attempt: c.req.Attempt()}
 	if p := c.iface.CORS; p != nil {
 		a.corsOrigin = p.allowedOrigin(c.req.Method, c.req.Get("origin"),
 			c.req.Get(headerRequestMethod))
@@ -210,7 +211,7 @@ func (c *conn) drainDeferred() error {
 func (c *conn) writeResponse(resp *Response, a requestTraits) error {
 	defer resp.releaseLease()
 	c.replaceInvalidResponse(resp)
-	resp.SetExecutedHeader()
+	resp.SetNodeHeaders(a.attempt)
 	if p := c.iface.CORS; p != nil {
 		p.addHeaders(a.corsOrigin, resp)
 	}
@@ -439,9 +440,13 @@ func (c *conn) rejectRequest(f *requestFault) {
 		c.resp.announceClose()
 	}
 	c.resp.NotExecuted = f.kind != faultParsing // such bytes may be the rest of a request that ran
-	c.resp.SetExecutedHeader()
-	if p := c.iface.CORS; p != nil && f.kind == faultBody { // other refusals have no parsed request
-		p.addHeaders(c.requestTraits().corsOrigin, &c.resp)
+	var traits requestTraits
+	if f.kind == faultBody { // other refusals have no parsed request
+		traits = c.requestTraits()
+	}
+	c.resp.SetNodeHeaders(traits.attempt)
+	if p := c.iface.CORS; p != nil && f.kind == faultBody {
+		p.addHeaders(traits.corsOrigin, &c.resp)
 	}
 	c.out = appendResponse(c.out, &c.resp, false)
 	c.lingerAndClose()

@@ -97,6 +97,10 @@ func (h *http2Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer sess.slot.Done()
+	attempt := ""
+	if req != nil {
+		attempt = req.Attempt()
+	}
 	switch {
 	case h.overCap:
 		setODataError(&resp, 503, "SessionCapExhausted", busyText)
@@ -127,7 +131,7 @@ func (h *http2Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			setODataError(&resp, 500, "InternalError", err.Error())
 		}
 	}
-	resp.SetExecutedHeader()
+	resp.SetNodeHeaders(attempt)
 	if p := iface.CORS; p != nil {
 		p.addHeaders(origin, &resp)
 	}

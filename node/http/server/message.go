@@ -55,6 +55,8 @@ type Response struct {
 	Close  bool // close the connection after this response
 	// NotExecuted is sent as HeaderExecuted. A field of that name is not sent.
 	NotExecuted bool
+	// Effect is sent as HeaderWrote, likewise.
+	Effect Effect
 
 	// Later finishes the response after the handler returned, when it must wait for something. On
 	// HTTP/1.1 the connection goes on with the pipelined requests it has already read, and calls

@@ -32,6 +32,7 @@ import (
 	"concordat/node/endpoints/js"
 	"concordat/node/endpoints/native"
 	"concordat/node/http/frontend"
+	"concordat/node/http/idempotency"
 	"concordat/node/models"
 )
 
@@ -320,7 +321,7 @@ func (r *Rerun) compareWrites(rerunWrites ledger.WriteSet) {
 			continue
 		}
 		if w.Table == models.RecordsTable || w.Table == frontend.ProofsTable ||
-			strings.HasPrefix(w.Table, frontend.IdempotencyTable) {
+			strings.HasPrefix(w.Table, idempotency.Table) {
 			continue // the node wrote it, not the script
 		}
 		at := [2]string{w.Table, w.Key}

@@ -1,8 +1,9 @@
-package frontend
+package idempotency
 
 import (
 	"encoding/binary"
-	"net/http"
+	"encoding/hex"
+	"strings"
 	"time"
 
 	"concordat/ledger/kv"
@@ -25,29 +26,21 @@ const (
 
 func nowMillis() unixMillis { return unixMillis(time.Now().UnixMilli()) }
 
-// parseUUID reads the form 8-4-4-4-12 of RFC 9562. It returns the nil UUID for any other text.
-func parseUUID(text string) (id [16]byte) {
-	if len(text) != 36 {
+// ParseUUID reads the form 8-4-4-4-12 of RFC 9562. It returns the nil UUID for any other text.
+func ParseUUID(text string) (id [16]byte) {
+	if len(text) != 36 || text[8] != '-' || text[13] != '-' || text[18] != '-' || text[23] != '-' {
 		return id
 	}
-	for i := range id {
-		if i == 4 || i == 6 || i == 8 || i == 10 {
-			if text[0] != '-' {
-				return [16]byte{}
-			}
-			text = text[1:]
-		}
-		if !isHex(text[0]) || !isHex(text[1]) {
-			return [16]byte{}
-		}
-		id[i], text = hexValue(text[0])<<4|hexValue(text[1]), text[2:]
+	n, err := hex.Decode(id[:], []byte(strings.ReplaceAll(text, "-", "")))
+	if err != nil || n != len(id) {
+		return [16]byte{}
 	}
 	return id
 }
 
 // parseKeyTime returns the time of a UUIDv7, at least 1. Any other key has the time 0.
 func parseKeyTime(key string) unixMillis {
-	id := parseUUID(key)
+	id := ParseUUID(key)
 	if version, variant := id[6]>>4, id[8]>>6; version != 7 || variant != 0b10 {
 		return 0
 	}
@@ -55,37 +48,41 @@ func parseKeyTime(key string) unixMillis {
 }
 
 // timeToStore returns how far the key will move its owner's horizon when it is forgotten.
-func (k *keyedRequest) timeToStore() unixMillis {
+func (r *Request) timeToStore() unixMillis {
 	switch {
-	case k.time == 0 || k.time > nowMillis()+maxClockLead:
+	case r.time == 0 || r.time > nowMillis()+maxClockLead:
 		return 0
-	case k.owner == anonymousOwner: // strangers share this horizon
-		return min(k.time, nowMillis())
+	case r.Owner == AnonymousOwner: // strangers share this horizon
+		return min(r.time, nowMillis())
 	}
-	return k.time
+	return r.time
+}
+
+// ExpiredError refuses a key that the store does not have, but may have had.
+type ExpiredError struct{ Horizon time.Time }
+
+func (e *ExpiredError) Error() string {
+	return "the key is dated before " + e.Horizon.Format(time.RFC3339)
 }
 
 // checkHorizon refuses a key without a row if it may have had one.
-func (c *Context) checkHorizon() error {
-	k := c.keyed
-	if k.time == 0 {
+func (s *Store) checkHorizon(tx *kv.Tx, r *Request) error {
+	if r.time == 0 {
 		return nil
 	}
-	horizon, err := readHorizon(c.tx, k.owner)
+	horizon, err := readHorizon(tx, r.Owner)
 	if err != nil {
 		return err
 	}
-	horizon = max(horizon, c.Frontend.keys.legacyHorizonAt(nowMillis()))
-	if k.time >= horizon {
+	horizon = max(horizon, s.legacyHorizonAt(nowMillis()))
+	if r.time >= horizon {
 		return nil
 	}
-	return Errorf(http.StatusConflict, CodeOutcomeUnknown,
-		"This key is dated before %s, so the service may have forgotten it, which leaves the outcome unknown: check whether an earlier attempt wrote, and only then send a new key.",
-		time.UnixMilli(int64(horizon)).UTC().Format(time.RFC3339))
+	return &ExpiredError{time.UnixMilli(int64(horizon)).UTC()}
 }
 
-func readHorizon(tx *kv.Tx, owner shortDigest) (unixMillis, error) {
-	value, ok := tx.Map(horizonTable).Get(owner[:])
+func readHorizon(tx *kv.Tx, owner Digest) (unixMillis, error) {
+	value, ok := tx.Map(HorizonTable).Get(owner[:])
 	if !ok {
 		return 0, nil
 	}
@@ -105,7 +102,7 @@ func advanceHorizon(tx *kv.Tx, row rowLabel) error {
 		return err
 	}
 	horizon = (row.time/horizonStep + 1) * horizonStep
-	tx.Map(horizonTable).Put(row.owner[:], binary.LittleEndian.AppendUint64(nil, uint64(horizon)))
+	tx.Map(HorizonTable).Put(row.owner[:], binary.LittleEndian.AppendUint64(nil, uint64(horizon)))
 	return nil
 }
 
@@ -119,7 +116,7 @@ type legacyHorizon struct {
 
 func (h *legacyHorizon) read(tx *kv.Tx, legacyEnd uint64) error {
 	*h = legacyHorizon{stored: true}
-	if value, ok := tx.Map(horizonTable).Get(legacyOwner[:]); ok {
+	if value, ok := tx.Map(HorizonTable).Get(legacyOwner[:]); ok {
 		if len(value) < 16 {
 			return errStoredRow
 		}
@@ -132,7 +129,7 @@ func (h *legacyHorizon) read(tx *kv.Tx, legacyEnd uint64) error {
 	return nil
 }
 
-// unstoredRow returns nil if horizonTable has the row.
+// unstoredRow returns nil if HorizonTable has the row.
 func (h *legacyHorizon) unstoredRow() []byte {
 	if h.stored {
 		return nil
@@ -142,14 +139,14 @@ func (h *legacyHorizon) unstoredRow() []byte {
 }
 
 // legacyHorizonAt returns the horizon of all owners.
-func (x *keyIndex) legacyHorizonAt(now unixMillis) unixMillis {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.legacy.time > now { // it came from a clock that was ahead
-		x.legacy.time, x.legacy.stored = now, false
+func (s *Store) legacyHorizonAt(now unixMillis) unixMillis {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.legacy.time > now { // it came from a clock that was ahead
+		s.legacy.time, s.legacy.stored = now, false
 	}
-	if x.next <= x.slots { // no row was ever replaced
+	if s.next <= s.slots { // no row was ever replaced
 		return 0
 	}
-	return min(x.legacy.time, now-minLap)
+	return min(s.legacy.time, now-minLap)
 }

@@ -1,4 +1,4 @@
-package frontend
+package idempotency
 
 import (
 	"cmp"
@@ -11,47 +11,23 @@ import (
 
 // Owners that stand for many callers.
 var (
-	legacyOwner    = shortDigest{}  // of rows without a label
-	anonymousOwner = shortDigest{1} // of callers who can make up any number of identities
+	// legacyOwner has the rows without a label.
+	legacyOwner = Digest{}
+	// AnonymousOwner has the keys of callers who can make up any number of identities.
+	AnonymousOwner = Digest{1}
 )
-
-// ownerOf returns on whose account the keys of a caller are retained.
-func ownerOf(id *Identity) shortDigest {
-	switch {
-	case id == nil:
-	case len(id.Names) > 0:
-		var parts []byte
-		for _, name := range id.Names {
-			if part := ownerOf(id.Each[name]); part != anonymousOwner {
-				parts = append(parts, part[:]...)
-			}
-		}
-		if parts != nil {
-			return digestShort(parts)
-		}
-	case id.JWT != nil && id.JWT.Subject != "":
-		return digestTexts("subject", id.JWT.KeyIssuer, id.JWT.Subject)
-	case id.ID != "" && id.Policy != "any_cert":
-		return digestTexts("id", id.Policy, id.stableID())
-	}
-	return anonymousOwner
-}
-
-func digestTexts(texts ...string) shortDigest {
-	return digestShort(appendTexts(make([]byte, 0, 256), texts...))
-}
 
 // ownedKey names a row.
 type ownedKey struct {
-	owner, key shortDigest
+	owner, key Digest
 	number     uint64
 }
 
-// keyReserve chooses the row that leaves a full reserveTable: the oldest of the owner with the
+// keyReserve chooses the row that leaves a full ReserveTable: the oldest of the owner with the
 // most. Requests find their rows without it.
 type keyReserve struct {
 	size    uint64 // counts the rows that are on their way in
-	byOwner map[shortDigest]*reserveShare
+	byOwner map[Digest]*reserveShare
 	shares  shareHeap
 }
 
@@ -63,14 +39,14 @@ type reserveShare struct {
 
 func (r *keyReserve) read(tx *kv.Tx) (err error) {
 	var keys []ownedKey
-	tx.Map(reserveTable).ForEach(func(_, value []byte) bool {
+	tx.Map(ReserveTable).ForEach(func(_, value []byte) bool {
 		var row storedRow
 		_, row, err = decodeReservedRow(value)
 		keys = append(keys, ownedKey{row.owner, row.key, row.number})
 		return err == nil
 	})
 	slices.SortFunc(keys, func(a, b ownedKey) int { return cmp.Compare(a.number, b.number) })
-	*r = keyReserve{size: uint64(len(keys)), byOwner: map[shortDigest]*reserveShare{}}
+	*r = keyReserve{size: uint64(len(keys)), byOwner: map[Digest]*reserveShare{}}
 	for _, k := range keys {
 		r.add(k)
 	}
