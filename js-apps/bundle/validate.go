@@ -205,6 +205,7 @@ var propertyRules = []propertyRule{
 	{"interpreter_reuse", true, `{"key": "a text"}`, isReuse},
 	{"web_globals", true, "true or false", isBool},
 	{"serve_events", true, "true or false", isBool},
+	{"signed_target", true, "true or false", isBool},
 	{"await_promise", true, "true or false", isBool},
 	{"decode_query", true, "true or false", isBool},
 }

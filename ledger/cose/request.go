@@ -37,6 +37,9 @@ const (
 	labelGovProposalID = "ccf.gov.msg.proposal_id"
 	labelUserType      = "ccf.msg.type"
 	labelUserCreatedAt = "ccf.msg.created_at"
+	// These are Concordat's own.
+	labelMethod = "concordat.msg.method"
+	labelTarget = "concordat.msg.target"
 
 	// Endings of an application's own names.
 	suffixAppType      = "msg.type"
@@ -76,6 +79,8 @@ type Request struct {
 	Payload      []byte
 	Protected    []byte
 	Signature    []byte
+	// Method and Target are those that a user has signed; "" for one that is absent.
+	Method, Target string
 
 	attached        bool // the payload is a byte string
 	detached        bool // the payload is null
@@ -201,15 +206,27 @@ func (r *Request) parseProtected(gov bool) error {
 	case r.HasCreatedAt && createdAt < 0:
 		return &DecodeError{"Header parameter created_at must be positive"}
 	}
+	if !gov && !r.readTarget(h) {
+		return headerError(codeWrongType)
+	}
 	r.Alg, r.Kid, r.CreatedAt = alg, string(kid), uint64(createdAt)
 	if h.Has(labelCritical) {
 		read := []any{labelAlg, labelKid, typ, created}
 		if gov {
 			read = append(read, labelGovProposalID)
+		} else {
+			read = append(read, labelMethod, labelTarget)
 		}
 		r.unknownCritical = !h.understandsCritical(read)
 	}
 	return nil
+}
+
+// readTarget returns false if method or target is present, and is not a text with some content.
+func (r *Request) readTarget(h Header) bool {
+	r.Method, _ = h.Text(labelMethod)
+	r.Target, _ = h.Text(labelTarget)
+	return h.Has(labelMethod) == (r.Method != "") && h.Has(labelTarget) == (r.Target != "")
 }
 
 func parseRequestHeader(b []byte) (Header, error) {
@@ -271,6 +288,9 @@ type RequestHeader struct {
 	// Prefix begins the names of type and time in a user's request. "app." gives app.msg.type and
 	// app.msg.created_at; empty means "ccf.".
 	Prefix string
+	// Method and Target bind a user's request to the one that carries it. The target is path and
+	// query, as they are sent. Each is left out when empty.
+	Method, Target string
 }
 
 // SignGov signs a member's request in the form of CCF's command line tools:
@@ -337,6 +357,12 @@ func (h RequestHeader) encodeProtected(alg int64, gov bool) ([]byte, error) {
 	if h.ProposalID != "" {
 		items++
 		rest = AppendText(AppendText(rest, labelGovProposalID), h.ProposalID)
+	}
+	for _, part := range [...][2]string{{labelMethod, h.Method}, {labelTarget, h.Target}} {
+		if part[1] != "" {
+			items++
+			rest = AppendText(AppendText(rest, part[0]), part[1])
+		}
 	}
 	b := AppendHead(nil, MajorMap, items)
 	b = AppendInt(AppendInt(b, labelAlg), alg)

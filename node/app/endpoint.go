@@ -25,6 +25,7 @@ type endpoint struct {
 	servesEvents        bool
 	hidden              bool
 	provable            bool
+	signedTarget        bool
 	maxBody             int
 	after               frontend.After
 	receipt             frontend.ReceiptFormat
@@ -48,7 +49,7 @@ func (e *endpoint) toFrontend(host native.Host) (frontend.Endpoint, error) {
 	f := frontend.Endpoint{
 		Verb: e.method, Path: e.path, Mode: e.mode, Forwarding: e.forwarding, Redirect: e.redirect,
 		Slow:   e.extraForwardTimeout,
-		Hidden: e.hidden, Doc: &e.doc,
+		Hidden: e.hidden, Doc: &e.doc, SignedTarget: e.signedTarget,
 		After: e.after, Receipt: e.receipt, Idempotency: e.idempotency,
 		Handler: func(c *frontend.Context) error { return e.serveRequest(e.host, c) },
 	}

@@ -26,6 +26,10 @@ func Auth(policies ...Policy) Option {
 	return func(e *endpoint) { e.policies = append(e.policies, policies...) }
 }
 
+// SignedTarget makes UserCOSESign1 refuse a message whose signature does not cover method and
+// target. Without it, whoever holds such a message can send it to any endpoint with that policy.
+func SignedTarget() Option { return func(e *endpoint) { e.signedTarget = true } }
+
 // Forward says what a backup does with a request on an interface that does not redirect. By default
 // it forwards requests that may write to the primary. Readers run locally, unless an earlier
 // request of their connection was forwarded.

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"bytes"
 	"context"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -16,6 +17,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/cose"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/node/http/frontend"
@@ -91,7 +93,7 @@ func newWorld(t *testing.T, endpoints map[string][]frontend.Policy) *world {
 	for path, policies := range endpoints {
 		for _, verb := range []string{"GET", "POST"} {
 			list = append(list, frontend.Endpoint{Verb: verb, Path: path, Mode: frontend.NoTx,
-				Auth: policies, Handler: func(c *frontend.Context) error {
+				SignedTarget: path == "/demands", Auth: policies, Handler: func(c *frontend.Context) error {
 					return c.JSON(withoutCert(c.Caller))
 				}})
 		}
@@ -370,6 +372,28 @@ func TestUserCOSE(t *testing.T) {
 	}
 	fixture.Equal(t, w.call("/c", nil, good),
 		challenge+"Missing content-type header", "no content type")
+}
+
+func TestASignatureCoversMethodAndTarget(t *testing.T) {
+	signed := []frontend.Policy{fixed.UserCOSE()}
+	w := newWorld(t, map[string][]frontend.Policy{"/c": signed, "/demands": signed})
+	const admitted, other, demanded = "200 ", "signed for another method or target", "demands a signed"
+	for _, tt := range []struct{ method, target, sentTo, want string }{
+		{"POST", "/c?a=1", "/c?a=1", admitted}, {"", "", "/c", admitted}, {"POST", "", "/c", admitted},
+		{"GET", "/c", "/c", other}, {"GET", "", "/c", other}, {"", "/demands", "/c", other},
+		{"POST", "/c?a=1", "/c?a=2", other}, {"POST", "/c", "/c?a=1", other},
+		{"POST", "/demands", "/demands", admitted}, {"", "", "/demands", demanded},
+		{"POST", "", "/demands", demanded}, {"", "/demands", "/demands", demanded},
+	} {
+		h := cose.RequestHeader{Kid: w.user.id(), Method: tt.method, Target: tt.target}
+		body := fixture.Must(cose.SignUser(rand.Reader, w.user.key, h, []byte("pay")))(t)
+		fixture.Contains(t, w.call(tt.sentTo, nil, body, "content-type", "application/cose"), tt.want)
+	}
+	h := cose.RequestHeader{Kid: w.user.id(), Target: "/x"}
+	body := fixture.Must(cose.SignUser(rand.Reader, w.user.key, h, nil))(t)
+	asBytes := bytes.Replace(body, []byte("\x62/x"), []byte("\x42/x"), 1)
+	fixture.Contains(t, w.call("/c", nil, asBytes, "content-type", "application/cose"),
+		"Failed to decode protected header")
 }
 
 // Checks which policies an application may name, and that without a ledger they refuse instead of

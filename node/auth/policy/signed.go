@@ -112,6 +112,9 @@ func (userCOSE) Authenticate(c *frontend.Context) (*frontend.Identity, error) {
 	if err := verifyUserSignature(m, certPEM); err != nil {
 		return nil, frontend.Deny("Failed to validate COSE Sign1")
 	}
+	if err := checkSignedTarget(c, m); err != nil {
+		return nil, err
+	}
 	info, _, err := tables.Users.Get(tx, m.Kid)
 	if err != nil {
 		return nil, err
@@ -121,6 +124,18 @@ func (userCOSE) Authenticate(c *frontend.Context) (*frontend.Identity, error) {
 		Account: tables.AccountOf(tx, m.Kid),
 		Signed:  &frontend.Signed{Content: m.Payload, Envelope: c.Req.Body, Message: m},
 	}, nil
+}
+
+// checkSignedTarget refuses a message that was signed for another request, or for any request at an
+// endpoint that does not allow that.
+func checkSignedTarget(c *frontend.Context, m *cose.Request) error {
+	switch {
+	case m.Method != "" && m.Method != c.SentMethod(), m.Target != "" && m.Target != c.Req.Target:
+		return frontend.Deny("The message is signed for another method or target: sign it for this request, with path and query as they are sent")
+	case c.Endpoint.SignedTarget && (m.Method == "" || m.Target == ""):
+		return frontend.Deny("This endpoint demands a signed method and target: put concordat.msg.method and concordat.msg.target into the protected header")
+	}
+	return nil
 }
 
 func verifyUserSignature(m *cose.Request, certPEM string) error {

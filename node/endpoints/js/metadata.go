@@ -38,9 +38,10 @@ type endpointMetadata struct {
 	// DecodeQuery is Concordat's own too. It overrides the default of the deployment.
 	DecodeQuery  json.RawMessage `json:"decode_query"`
 	decodesQuery bool            // the choice in force
-	// IdempotencyKey and Provable are Concordat's own too.
+	// IdempotencyKey, Provable and SignedTarget are Concordat's own too.
 	IdempotencyKey json.RawMessage `json:"idempotency_key"`
 	Provable       json.RawMessage `json:"provable"`
+	SignedTarget   json.RawMessage `json:"signed_target"`
 }
 
 // parseMetadata reads a row. The constitution validates rows, but a custom one may have let
@@ -100,6 +101,11 @@ func (m *endpointMetadata) awaitsPromise() bool {
 
 func (m *endpointMetadata) hasWebGlobals() bool { return string(m.WebGlobals) == "true" }
 
+// demandsSignedTarget takes any value except false for a demand, so that a mistake opens nothing.
+func (m *endpointMetadata) demandsSignedTarget() bool {
+	return m.SignedTarget != nil && string(m.SignedTarget) != "false"
+}
+
 // rawQueryKey is a row of the table Flush. The default constitution writes it with each deployment,
 // and the handlers then get the query as sent, as since CCF 7.0.10. Applications that were deployed
 // without it were written for a query that is decoded as a whole.
@@ -134,6 +140,7 @@ func (a *App) parseEndpoint(key string, row []byte) (frontend.Endpoint, bool) {
 		Verb: verb, Path: path, Mode: modes[m.Mode], Forwarding: forwardings[m.Forwarding],
 		Redirect: m.redirectStrategy(),
 		Hidden:   m.Hidden, Data: m, Handler: a.handleRequest,
+		SignedTarget: m.demandsSignedTarget(),
 	}
 	if e.Mode == frontend.Historical {
 		e.Handler = a.handleHistorical

@@ -117,7 +117,7 @@ func (s *Service) buildRequest(c *Caller, r Request) (_ *server.Request, err err
 	}
 	if r.Signed {
 		headers["content-type"] = "application/cose"
-		if r.Body, err = c.signBody(r.Body, s.Now()); err != nil {
+		if r.Body, err = c.signRequest(r, s.Now()); err != nil {
 			return nil, err
 		}
 	}
@@ -131,12 +131,14 @@ func (s *Service) buildRequest(c *Caller, r Request) (_ *server.Request, err err
 	return request, nil
 }
 
-func (c *Caller) signBody(body []byte, now time.Time) ([]byte, error) {
+func (c *Caller) signRequest(r Request, now time.Time) ([]byte, error) {
 	if c.key == nil {
 		return nil, errors.New("this caller has no key: sign the request as a user")
 	}
-	header := cose.RequestHeader{Kid: c.ID, CreatedAt: cose.UnixSeconds(now)}
-	return cose.SignUser(rand.Reader, c.key, header, body)
+	header := cose.RequestHeader{
+		Kid: c.ID, CreatedAt: cose.UnixSeconds(now), Method: r.Method, Target: r.Target,
+	}
+	return cose.SignUser(rand.Reader, c.key, header, r.Body)
 }
 
 // handlerClaims returns the handler's own digest. A provable endpoint has it inside its proof.
