@@ -145,3 +145,10 @@ func FuzzParseCursor(f *testing.F) {
 		}
 	})
 }
+
+func TestNoReaderFindsALineEndInAnEvent(t *testing.T) {
+	w := newWorld(t)
+	w.emit("a", time.Hour, "\"\u00e9\u0085\u2028id: other\u2029\"")
+	page := fixture.Must(w.read("a", nil))(t)
+	fixture.Contains(t, string(page.ServerSent()), "\"\u00e9"+`\u0085\u2028id: other\u2029"}`)
+}

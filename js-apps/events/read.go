@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"concordat/ledger"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/kv"
 )
 
@@ -112,8 +113,8 @@ func (p *Page) ServerSent() (b []byte) {
 		return fmt.Appendf(nil, "id: %s\n\n", p.Next)
 	}
 	for _, e := range p.Events {
-		b = e.appendJSON(fmt.Appendf(b, "id: %s\ndata: ", e.Cursor))
-		b = append(b, "\n\n"...)
+		// Some readers also end a line at U+0085, U+2028 and U+2029.
+		b = fmt.Appendf(b, "id: %s\ndata: %s\n\n", e.Cursor, escape.JSON(e.appendJSON(nil)))
 	}
 	return b
 }

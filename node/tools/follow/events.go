@@ -118,7 +118,7 @@ func (s *eventStream) Write(lines []byte) (int, error) {
 	for line := range bytes.Lines(lines) {
 		id, _ := parseLineID(line)
 		b = append(append(append(b, "id: "...), id...), "\ndata: "...)
-		b = append(append(b, line...), '\n')
+		b = append(append(b, escape.JSON(line)...), '\n') // some readers end a line at U+2028
 	}
 	s.events = b
 	return len(lines), s.writeAndFlush(b)
