@@ -25,7 +25,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 def write_identity(path: Path) -> Path:
     """Write a self-signed certificate for loopback and its key into one file."""
-    key, name = ec.generate_private_key(ec.SECP256R1()), x509.Name.from_rfc4514_string("CN=mock")
+    key = ec.generate_private_key(ec.SECP256R1())
+    name = x509.Name.from_rfc4514_string(f"CN={path.stem}")
     now, day = datetime.datetime.now(datetime.timezone.utc), datetime.timedelta(days=1)
     loopback = x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address("127.0.0.1"))])
     builder = x509.CertificateBuilder(name, name, key.public_key(), 1, now - day, now + day)
@@ -49,15 +50,17 @@ class Handler(BaseHTTPRequestHandler):
         if "fail" in step:
             return
         error = {"error": {"code": step.get("code"), "message": step.get("message")}}
-        body = json.dumps(step.get("body", error)).encode()
+        body = step.get("bytes") or json.dumps(step.get("body", error)).encode()
         self.send_response_only(step.get("status", 200))
+        if step.get("replies"):
+            self.send_header("x-concordat-reply-to", self.headers["x-concordat-attempt"])
         for name, value in step.get("headers", {}).items():
             self.send_header(name, value)
         self.send_header("content-length", str(len(body) + step.get("missing_bytes", 0)))
         self.end_headers()
         self.wfile.write(body)
 
-    do_GET = do_POST
+    do_GET = do_PUT = do_POST
 
 
 class Node(TCPServer):
@@ -152,8 +155,9 @@ def pauses(monkeypatch: pytest.MonkeyPatch) -> list[float]:
             delays.append(retry_after + delay)
         return 0
 
-    clock = SimpleNamespace(monotonic=lambda: 7.5 * len(delays), sleep=lambda _: None)
-    monkeypatch.setattr("concordat._client.jitter", skip)
-    monkeypatch.setattr("concordat._client.time", clock)
-    monkeypatch.setattr("concordat._session.time", clock)
+    clock = SimpleNamespace(monotonic=lambda: 7.5 * len(delays))
+    for module in "_client", "_run":
+        monkeypatch.setattr(f"concordat.{module}.jitter", skip)
+    for module in "_attempt", "_session":
+        monkeypatch.setattr(f"concordat.{module}.time", clock)
     return delays

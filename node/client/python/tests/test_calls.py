@@ -11,9 +11,11 @@ import uuid
 from pathlib import Path
 from typing import Any
 
+import cbor2
 import concordat
 import pytest
-from concordat._session import Attempt, jitter
+from concordat._attempt import Attempt
+from concordat._run import jitter
 
 VECTORS = Path(__file__).parents[4] / "tests/vectors/testdata"
 CASES = json.loads((VECTORS / "retries.json").read_text())["cases"]
@@ -120,7 +122,7 @@ def test_only_a_given_timeout_cuts_a_transfer_off(
 
     monkeypatch.setattr(Attempt, "receive", count)
     monkeypatch.setattr(
-        "concordat._session.time.monotonic", lambda: sum(received) / bytes_per_second
+        "concordat._attempt.time.monotonic", lambda: sum(received) / bytes_per_second
     )
     node, body = serve({"body": "x" * 1_000_000}), bytes(range(256)) * 1000
     client = connect(node, timeout=timeout)
@@ -133,7 +135,7 @@ def test_only_a_given_timeout_cuts_a_transfer_off(
 
 
 def test_responses_are_bounded(serve: Any, connect: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("concordat._session._MAX_BODY_BYTES", 4)
+    monkeypatch.setattr("concordat._attempt._MAX_BODY_BYTES", 4)
     assert connect(serve({"body": 1234})).read("/app/notes").json() == 1234
     with pytest.raises(concordat.NotRunError, match="too large"):
         connect(serve({"body": 12345})).read("/app/notes")
@@ -175,6 +177,20 @@ def test_a_body_is_signed_once(serve: Any, connect: Any, ca: Path, stranger: Pat
         concordat.Signer(ca, stranger)
 
 
+def test_a_signature_covers_method_and_target(
+    serve: Any, connect: Any, ca: Path, stranger: Path
+) -> None:
+    node = serve(OK, OK, ONE_EVENT)
+    client = connect(node, credential=concordat.Signer(stranger.read_bytes() + ca.read_bytes(), ca))
+    client.submit("put", "/app/a/../é b?to=a%2Fb&c=ü", [1])
+    client.read("/app/balance?")
+    next(client.events("/app/events", after="A"))
+    for request in node.seen:
+        header = cbor2.loads(cbor2.loads(request.body[1:])[0])
+        signed = header["concordat.msg.method"], header["concordat.msg.target"]
+        assert signed == (request.command, request.path)
+
+
 def test_a_token_is_awaited(serve: Any, ca: Path) -> None:
     node = serve(OK)
 
@@ -196,13 +212,11 @@ def test_errors_hold_no_token(token: str, serve: Any, connect: Any) -> None:
     assert SECRET.encode() not in pickle.dumps(raised.value)
 
 
-def test_a_refusal_carries_its_proof(serve: Any, connect: Any) -> None:
-    headers = {"x-concordat-receipt": "cg", "x-concordat-proof": "Yw"}
-    node = serve({"status": 409, "code": "Poor", "message": "\x1b[2J", "headers": headers})
+def test_a_refusal_stays_text(serve: Any, connect: Any) -> None:
+    node = serve({"status": 409, "code": "Poor", "message": "\x1b[2J"})
     with pytest.raises(concordat.RefusedError) as raised:
         connect(node).submit("POST", "/app/pay", b"q")
     assert raised.value.code == "Poor"
-    assert b'"claims":"Yw","request":"cQ"' in raised.value.proof
     assert str(raised.value).isprintable()
 
 
@@ -224,6 +238,52 @@ def test_pages_resume_at_another_node(serve: Any, connect: Any) -> None:
     assert [page.value["n"] for page in connect(first, second).pages("/app/list")] == [1, 2, 3]
     assert [request.path for request in second.seen] == ["/app/list?from=2", "/app/list?from=3"]
     assert not elsewhere.seen
+
+
+def test_pages_follow_the_last_key(serve: Any, connect: Any) -> None:
+    node = serve(*({"body": {"next": key}} for key in ("a&b é", 0, None)))
+    assert len(list(connect(node).pages("/app/list?after=x&of=me"))) == 3
+    afters = "x", "a%26b+%C3%A9", "0"
+    assert [request.path for request in node.seen] == [f"/app/list?after={a}&of=me" for a in afters]
+
+
+@pytest.mark.parametrize("key", ["x", True, {}])
+def test_a_key_that_leads_nowhere_is_an_error(key: object, serve: Any, connect: Any) -> None:
+    with pytest.raises(concordat.ConcordatError, match="next"):
+        next(connect(serve({"body": {"next": key}})).pages("/app/list?after=x"))
+
+
+@pytest.mark.parametrize("name", ["pages", "events"])
+def test_iterators_report_what_they_retry(
+    name: str, serve: Any, connect: Any, caplog: pytest.LogCaptureFixture
+) -> None:
+    too_slow = {"status": 500, "headers": {"x-concordat-error-id": "7"}}
+    script = too_slow, {"status": 429}, {"status": 408}, LOST, too_slow, ONE_EVENT
+    errors: list[concordat.CallError] = []
+    next(getattr(connect(serve(*script)), name)("/app/list", on_error=errors.append))
+    assert (len(errors), caplog.messages) == (5, [])
+    next(getattr(connect(serve(*script)), name)(f"/app/list?after={SECRET}"))
+    assert len(caplog.messages) == 4
+    assert SECRET not in caplog.text
+
+    def stop(error: concordat.CallError) -> None:
+        raise error
+
+    with pytest.raises(concordat.NotRunError, match="500"):
+        next(getattr(connect(serve(*script)), name)("/app/list", on_error=stop))
+
+
+def test_events_end_on_what_lasts(
+    serve: Any, connect: Any, stranger: Path, pauses: list[float]
+) -> None:
+    with pytest.raises(concordat.NotRunError, match="CERTIFICATE_VERIFY_FAILED"):
+        next(connect(serve(OK, identity=stranger), serve(DOWN)).events("/app/events"))
+    assert len(pauses) * 7.5 == 5 * 60
+    broken = {"status": 500, "headers": {"x-concordat-error-id": "7"}}
+    with pytest.raises(concordat.NotRunError, match="500"):
+        next(connect(serve(broken)).events("/app/events"))
+    outage = serve(*32 * [broken], *8 * [{"status": 503}], *8 * [broken], ONE_EVENT)
+    assert next(connect(outage).events("/app/events")).value == "won"
 
 
 def test_events_outlast_an_outage(serve: Any, connect: Any) -> None:
@@ -282,8 +342,9 @@ def test_bad_arguments_send_nothing(serve: Any, connect: Any, ca: Path) -> None:
         *({"method": method} for method in ("", "get", "HEAD", "PO ST")),
         *({"path": path} for path in ("", "/app/pay#1", "/app/\n")),
         *({"key": key} for key in ("", "a\nb", 256 * "k")),
-        *({"headers": {name: "1"}} for name in ("Idempotency-Key", "x-concordat-wait", "a b")),
+        *({"headers": {name: "1"}} for name in ("Idempotency-Key", "x-concordat-attempt", "a b")),
         {"body": float("nan")},
+        {"body": [{1: "one", "1": "other"}]},
     ]
     for mistake in mistakes:
         with pytest.raises(ValueError):
@@ -323,6 +384,9 @@ def test_profiles(serve: Any, ca: Path, tmp_path: Path, monkeypatch: pytest.Monk
     assert ask() == "stored"
     write(local, serve({"body": "local"}).url)
     assert (ask(), ask("bank")) == ("local", "stored")
+    local.write_text("{")
+    with pytest.raises(ValueError, match="not JSON"):
+        ask()
     local.chmod(0o666)
     with pytest.raises(ValueError, match="only you can write"):
         ask()

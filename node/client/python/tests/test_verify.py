@@ -9,9 +9,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from concordat import Result, VerificationError, verify
+from concordat import Result, Signer, VerificationError, verify
 from concordat._cose import decode
-from concordat._proof import decode_base64url, encode_proof
+from concordat._proof import _find_unsigned, decode_base64url, encode_proof
 
 VECTORS = Path(__file__).parents[4] / "tests/vectors/testdata"
 
@@ -20,6 +20,8 @@ def load(file: str, member: str) -> list[dict[str, Any]]:
     vectors = json.loads((VECTORS / file).read_text())
     for case in vectors[member]:
         case["trusted"] = vectors["certificates"][case["trust"]].encode()
+        if anchors := case.get("full", {}).get("anchors"):
+            case["anchors"] = vectors["anchors"][anchors].encode()
         case["data"] = (
             case["file"].encode() if "file" in case else base64.b64decode(case["receipt"])
         )
@@ -90,7 +92,80 @@ def test_the_proof_of_a_signed_request_lacks_its_signature() -> None:
     assert Result(409, headers, decode_base64url(parts["response"]), sent).proof == case["data"]
     answer = verify(case["data"], case["trusted"]).answer
     assert answer
+    assert answer.unsigned[:2] == ("method", "target")
     assert answer.signature_digest == sha256(sent[-answer.signature_size :]).hexdigest()
+
+
+def test_a_proof_lists_what_its_caller_did_not_sign(ca: Path) -> None:
+    def unsigned(policy: str, **signed: str) -> tuple[str, ...]:
+        claims = {"caller": [{"policy": policy}], "method": "POST", "target": "/app/pay"}
+        return _find_unsigned(claims, Signer(ca, ca).sign(b"", **signed))
+
+    assert unsigned("user_cose_sign1", method="POST", target="/app/pay") == ()
+    assert unsigned("user_cose_sign1", method="GET", target="/app/pay") == ("method",)
+    assert unsigned("user_cose_sign1", method="POST", target="/app/pay?1") == ("target",)
+    assert unsigned("user_cose_sign1") == ("method", "target")
+    assert unsigned("jwt", method="POST", target="/app/pay") == ("method", "target", "body")
+
+
+@pytest.mark.parametrize("case", [c for c in RECEIPTS if "anchors" in c], ids=name)
+def test_shared_verdicts_on_cosignatures(case: Any) -> None:
+    full = case["full"]
+    require = ["majority"] * full.get("majority", False) + ["mldsa"] * full.get("quantum", False)
+    demands = {"anchors": case["anchors"], "require": require}
+    if full["valid"] and b"leaf_components" in case["data"]:
+        verify(case["data"], case["trusted"], **demands)
+    else:
+        with pytest.raises(VerificationError):
+            verify(case["data"], case["trusted"], **demands)
+
+
+def test_cosignatures_cannot_be_stretched() -> None:
+    case = next(c for c in RECEIPTS if c["name"] == "MajorityWithstandsAStolenNode: genuine")
+    trusted, anchors, receipt = case["trusted"], case["anchors"], json.loads(case["data"])
+    verify(case["data"], trusted, anchors=anchors)
+    one, other = receipt["cosignatures"]["signatures"]
+    for signatures in [one], [one, one], [one, {**other, "signature": one["signature"]}]:
+        receipt["cosignatures"]["signatures"] = signatures
+        with pytest.raises(VerificationError):
+            verify(json.dumps(receipt).encode(), trusted, anchors=anchors)
+    mistakes: list[dict[str, Any]] = [
+        {"require": ["majority"]},
+        {"anchors": b"{}"},
+        *({"anchors": anchors, "require": names} for names in ([], "majority", ["most"])),
+    ]
+    for mistake in mistakes:
+        with pytest.raises(ValueError):
+            verify(case["data"], trusted, **mistake)
+
+
+def test_a_proof_takes_another_receipt_only_of_its_transaction() -> None:
+    data, trusted = VALID_PROOFS[0]["data"], VALID_PROOFS[0]["trusted"]
+    same = 0
+    for case in VALID_PROOFS:
+        parts = json.loads(case["data"])
+        receipt = decode_base64url(parts["receipt_bytes"])
+        if parts["claims"] == json.loads(data)["claims"]:
+            same += verify(data, case["trusted"], receipt=receipt) == verify(data, trusted)
+        else:
+            with pytest.raises(VerificationError):
+                verify(data, case["trusted"], receipt=receipt)
+    assert 1 < same < len(VALID_PROOFS)
+
+
+def test_each_certificate_of_a_file_is_tried(stranger: Path) -> None:
+    data, trusted, other = (
+        VALID_PROOFS[0]["data"],
+        VALID_PROOFS[0]["trusted"],
+        stranger.read_bytes(),
+    )
+    for file in other + trusted, trusted + other, (other + trusted).replace(b"\n", b" \r\n"):
+        assert verify(data, file) == verify(data, trusted)
+    with pytest.raises(VerificationError):
+        verify(data, other + other)
+    for damaged in trusted.replace(b"MII", b"AAA", 1), trusted[:200]:
+        with pytest.raises(ValueError, match="PEM"):
+            verify(data, trusted + damaged)
 
 
 def test_demands_and_pins() -> None:

@@ -3,14 +3,8 @@
 from ._call import new_key
 from ._client import AsyncClient, Client, connect, connect_async
 from ._credentials import Certificate, Credential, Signer, Token
-from ._errors import (
-    CallError,
-    ConcordatError,
-    NotRunError,
-    OutcomeUnknownError,
-    RefusedError,
-    VerificationError,
-)
+from ._errors import ConcordatError, VerificationError
+from ._outcomes import CallError, NotRunError, OutcomeUnknownError, RefusedError
 from ._proof import Answer, Verdict, verify
 from ._result import Event, Page, Result
 

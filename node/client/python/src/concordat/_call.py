@@ -8,10 +8,12 @@ from dataclasses import dataclass, field
 
 import httpx
 
-from ._errors import CallError, NotRunError, OutcomeUnknownError, RefusedError
+from ._outcomes import CallError, NotRunError, OutcomeUnknownError, RefusedError
 from ._result import Result
 
 PROOF, RECEIPT = "committed+proof", "committed+receipt"
+CLOSED = "the client is closed"
+_HEADER_LIMIT_BYTES = 4096  # what proxies usually take
 _FIRST_DELAY_SECONDS, _MAX_DELAY_SECONDS = 0.02, 0.5
 _MAX_REDIRECTS = 20
 _MAX_RETRY_AFTER_SECONDS = 60
@@ -28,10 +30,11 @@ def new_key() -> str:
 
 @dataclass(frozen=True)
 class Failure:
-    """An attempt without a whole response. Unless `sent`, no byte of the request has left."""
+    """An attempt without its whole response. Unless `sent`, no byte of the request has left."""
 
     cause: str
     sent: bool
+    is_stranger: bool = False  # the certificate is not trusted
 
 
 @dataclass
@@ -48,7 +51,12 @@ class Call:
     writes: bool = False
     key: str | None = None
     is_programs_key: bool = False
+    is_patient: bool = False  # an iterator's call also retries the refusals that may pass
+    is_poll: bool = False
+    is_for_receipt: bool = False
     retry_after: int = 0  # seconds that the last attempt's answer adds to the pause
+    failures: int = 0
+    lasting_cause: str | None = None  # of a failure that is no outage, and may be there to stay
 
     _in_doubt: bool = False
     _delay: float = _FIRST_DELAY_SECONDS
@@ -64,39 +72,54 @@ class Call:
             headers["x-concordat-readonly"] = "true"
         if self.wait:
             headers["x-concordat-wait"] = self.wait
+            headers.setdefault("x-concordat-header-limit", str(_HEADER_LIMIT_BYTES))
         if self.key:
             headers["x-concordat-wait"] += ";idempotent"
             headers["idempotency-key"] = self.key
         return httpx.Request(self.method, self._url(), headers=headers, content=self.body)
 
-    def step(self, attempt: Result | Failure) -> Result | float:
-        """Return the call's result, or the seconds until the next attempt, or raise its error."""
+    def step(self, attempt: Result | Failure) -> Result | CallError | float:
+        """Return the call's outcome, or the seconds until the next attempt."""
         self.retry_after = _parse_retry_after(attempt)
         if isinstance(attempt, Failure):
             self._cause = attempt.cause
+            if attempt.is_stranger:
+                self.lasting_cause = self._cause
             return self._retry_in_doubt() if attempt.sent else self._retry()
         self._last, self._cause = attempt, _describe(attempt)
         if not self.writes and attempt.status == 202 and "retry-after" in attempt.headers:
             return self._back_off()
         if httpx.codes.is_success(attempt.status):
             return attempt
+        if attempt.status >= 500 and _is_from_handler(attempt):
+            self.lasting_cause = self._cause
+        if self.is_patient and (attempt.status in (408, 429) or attempt.status >= 500):
+            return self._retry()
         return self._judge_error(attempt)
 
-    def give_up(self) -> CallError:
+    def give_up(self, cause: str | None = None) -> CallError:
         """Return the error of a call that makes no further attempt."""
+        cause = cause or self._cause
         if not self._in_doubt:
-            return NotRunError(f"the request did not run: {self._cause}", self._last, self.key)
+            return NotRunError(f"the request did not run: {cause}", self._last, self.key)
         return OutcomeUnknownError(
-            f"the request may have run, so do not submit it as a new one: {self._cause}",
+            f"the request may have run, so do not submit it as a new one: {cause}",
             self._last,
             self.key or "",  # `submit` refuses this, and would take None as a new request
         )
 
-    def _judge_error(self, result: Result) -> Result | float:
+    def next_node(self) -> int:
+        return (self.node + 1) % len(self.nodes)
+
+    def _judge_error(self, result: Result) -> Result | CallError | float:
         not_run = result.headers.get("x-concordat-executed") == "no" and not result.transaction_id
         match result.status, result.code:
             case 409, "ResponseNotStored" if self.writes and result.transaction_id:
-                return result
+                return result if (result.first_status or 200) < 300 else self._refuse(result)
+            case _ if result.wrote and self.key:  # the key is used, so no earlier attempt can run
+                return self._refuse(result)
+            case _ if result.wrote is not None:  # the handler's own answer, whatever it looks like
+                pass
             case 307 | 308, _ if not_run:
                 return self._redirect(result.headers.get("location", ""))
             case 400, "NotProvable" if not_run and self.writes and self.wait == PROOF:
@@ -104,7 +127,7 @@ class Call:
                 return 0
             case 400, "NotIdempotent" if not_run and self.key:
                 if self._needs_key():
-                    raise self.give_up()
+                    return self.give_up()
                 self.key = None
                 return 0
             case 400, "InvalidHeaderValue" if self.key and _is_from_older_node(result):
@@ -114,15 +137,19 @@ class Call:
                 return 0
             case 404, "FrontendNotOpen":
                 return self._retry()
+            case 404, "TransactionPendingOrUnknown" if self.is_for_receipt:
+                return self._retry()
             case 409, "OutcomeUnknown" if self.writes:
                 self._in_doubt = True
             case status, _ if status >= 500 and not_run:
                 return self._retry()
             case status, _ if status >= 500 and not _is_from_handler(result):
                 return self._retry_in_doubt()
-        if self._in_doubt:  # a refusal leaves the key unused, and an earlier attempt may yet arrive
-            raise self.give_up()
-        raise RefusedError(f"the service refused the request: {self._cause}", result, self.key)
+        # Such a refusal leaves the key unused, and an earlier attempt may yet arrive.
+        return self.give_up() if self._in_doubt else self._refuse(result)
+
+    def _refuse(self, result: Result) -> RefusedError:
+        return RefusedError(f"the service refused the request: {self._cause}", result, self.key)
 
     def _url(self) -> httpx.URL:
         return self._location or httpx.URL(self.nodes[self.node] + self.path)
@@ -141,15 +168,14 @@ class Call:
         self._redirects += 1
         return 0
 
-    def _retry_in_doubt(self) -> float:
+    def _retry_in_doubt(self) -> CallError | float:
         self._in_doubt = self.writes
         delay = self._retry()  # even if this call ends, the next one begins at another node
-        if self.writes and not self.key:
-            raise self.give_up()
-        return delay
+        return self.give_up() if self.writes and not self.key else delay
 
     def _retry(self) -> float:
-        self.node = (self.node + 1) % len(self.nodes)
+        self.node = self.next_node()
+        self.failures += 1
         self._location, self._redirects = None, 0
         return self._back_off()
 

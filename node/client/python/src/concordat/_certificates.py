@@ -4,6 +4,7 @@ import codecs
 import hashlib
 import json
 import os
+from contextlib import suppress
 from pathlib import Path
 
 from cryptography import x509
@@ -26,16 +27,18 @@ def read_pem(source: PEM) -> bytes:
     return Path(source).read_bytes()
 
 
-def load(source: PEM) -> x509.Certificate:
+def load(source: PEM) -> list[x509.Certificate]:
+    """Read all certificates of a file."""
     pem = read_pem(source)
-    try:
-        return x509.load_pem_x509_certificate(pem)
-    except ValueError:
-        raise ValueError("the certificate is not in PEM: pass a file like ca_cert.pem") from None
+    with suppress(ValueError):
+        certs = x509.load_pem_x509_certificates(pem)
+        if len(certs) == pem.count(b"-----BEGIN CERTIFICATE-----"):  # it skips one that is cut off
+            return certs
+    raise ValueError("a certificate is damaged, or not in PEM: pass a file like ca_cert.pem")
 
 
-def load_trust(source: PEM) -> tuple[x509.Certificate, str | None]:
-    """Read a certificate, or the pin of `attest verify` with the digest of its app."""
+def load_trust(source: PEM) -> tuple[list[x509.Certificate], str | None]:
+    """Read certificates, or the pin of `attest verify` with the digest of its app."""
     data = read_pem(source).removeprefix(codecs.BOM_UTF8)
     if not data.lstrip().startswith(b"{"):
         return load(data), None

@@ -6,12 +6,14 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple, NoReturn
 
 import cbor2
+from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec, utils
 
 from ._errors import VerificationError, require
 
 ALGORITHM, CRITICAL, KEY_ID, CWT_CLAIMS, X5CHAIN, TREE_KIND, PROOFS = 1, 2, 4, 15, 33, 395, 396
+METHOD, TARGET = "concordat.msg.method", "concordat.msg.target"
 TAG = b"\xd2"
 _UNDERSTOOD = (ALGORITHM, KEY_ID, CWT_CLAIMS, X5CHAIN, TREE_KIND, "ccf.v1")
 _MAX_DEPTH = 16
@@ -71,6 +73,16 @@ def sign(key: ec.EllipticCurvePrivateKey, header: dict[int | str, object], paylo
     return encode(protected, {}, payload, b"".join(scalars))
 
 
+def verify_raw(key: ec.EllipticCurvePublicKey, message: bytes, signature: bytes) -> None:
+    """Verify a signature that has r and s side by side."""
+    suite = SUITES[key.curve.name]
+    size = suite.scalar_bytes
+    if len(signature) != 2 * size:
+        raise InvalidSignature
+    r, s = int.from_bytes(signature[:size], "big"), int.from_bytes(signature[size:], "big")
+    key.verify(utils.encode_dss_signature(r, s), message, ec.ECDSA(suite.hash))
+
+
 @dataclass(frozen=True)
 class Detached:
     """A message without its payload. `header` is `protected`, decoded."""
@@ -81,14 +93,9 @@ class Detached:
     signature: bytes
 
     def verify(self, key: ec.EllipticCurvePublicKey, payload: bytes) -> None:
-        suite = SUITES[key.curve.name]
-        size = suite.scalar_bytes
-        fits = self.header[ALGORITHM] in suite.algorithms and len(self.signature) == 2 * size
+        fits = self.header[ALGORITHM] in SUITES[key.curve.name].algorithms
         require(fits, "the signature's algorithm does not fit the key")
-        r = int.from_bytes(self.signature[:size], "big")
-        s = int.from_bytes(self.signature[size:], "big")
-        message = _to_be_signed(self.protected, payload)
-        key.verify(utils.encode_dss_signature(r, s), message, ec.ECDSA(suite.hash))
+        verify_raw(key, _to_be_signed(self.protected, payload), self.signature)
 
 
 def parse_detached(data: bytes) -> Detached:

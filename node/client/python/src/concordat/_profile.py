@@ -16,6 +16,8 @@ def read_profile(name: str | None) -> tuple[list[str], Path]:
     """Return the addresses of a profile, and the path of the certificate that it trusts."""
     path = _find(name if name is not None else os.environ.get("CONCORDAT_PROFILE") or None)
     match _read_json(path):
+        case None:
+            raise ValueError(f"{path} is not JSON, or too long: mend it, or run `concordat login`")
         case {"urls": list(seeds), "service_cert": str(cert)}:
             return _add_learnt(seeds, path.with_suffix(".nodes")), path.parent / cert
     raise ValueError(f"{path} names no service: run `concordat login`")

@@ -2,6 +2,8 @@
 
 import base64
 import json
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -9,8 +11,11 @@ from cryptography import x509
 from cryptography.exceptions import InvalidSignature
 
 from . import _certificates as certificates
+from . import _cose as cose
+from ._cosignatures import Anchors
 from ._errors import VerificationError, require
-from ._receipt import Inclusion, parse_digest, parse_receipt, sha256
+from ._inclusion import Inclusion, parse_digest, sha256
+from ._receipt import Receipt, parse_receipt
 
 _MAX_FILE_BYTES = 64 << 20
 _MAX_CLAIMS_BYTES = 4096
@@ -23,6 +28,7 @@ class Answer:
     """Which app answered which request of which caller, and how.
 
     The last `signature_size` bytes of a signed `request` are zeros, so it cannot be sent again.
+    `unsigned` lists which of "method", "target" and "body" no signature of the caller covers.
     """
 
     app: dict[str, str]
@@ -37,6 +43,7 @@ class Answer:
     response_type: str
     response: bytes = field(repr=False)
     wrote: bool
+    unsigned: tuple[str, ...] = ("method", "target", "body")
 
 
 @dataclass(frozen=True)
@@ -67,30 +74,85 @@ def verify(
     transaction_id: str | None = None,
     claims: bytes | None = None,
     app: str | None = None,
+    anchors: certificates.PEM | None = None,
+    require: Collection[str] | None = None,
+    receipt: bytes | None = None,
 ) -> Verdict:
     """Verify a proof or receipt offline, under `ca_cert.pem`, `service_cert.pem` or a pin.
 
     The keywords demand a transaction, the claims that the app set, and the digest of an app that
-    members voted for. Any fault of `data` raises `VerificationError`.
+    members voted for. `anchors` demand co-signatures: those in `require`, by default a majority's.
+    `receipt` takes the place of a proof's own. Any fault of `data` raises `VerificationError`.
     """
-    cert, pinned_app = certificates.load_trust(trusted)
-    require(len(data) <= _MAX_FILE_BYTES, "the file is too large")
-    is_proof = b'"concordat-proof/' in data and b'"receipt_bytes"' in data
+    certs, pinned_app = certificates.load_trust(trusted)
+    if anchors is None and require is not None:
+        raise ValueError("co-signatures are verified against anchors: pass their file")
+    demands = ["majority"] if require is None else require
+    known = None if anchors is None else Anchors(anchors, demands)
+    with _refusing():
+        verdict, signed = _parse(data, claims, receipt)
+    _verify_signatures(signed, certs, known)
+    _check_demands(verdict, transaction_id, [app, pinned_app])
+    return verdict
+
+
+def fits_response(data: bytes, transaction_id: str | None, status: int) -> bool:
+    """Check all but the signatures, for which a client behind a proxy may lack the certificate."""
+    with suppress(VerificationError), _refusing():
+        verdict, _ = _parse(data, None, None)
+        _check_demands(verdict, transaction_id, [])
+        return verdict.answer is None or verdict.answer.status == status
+    return False
+
+
+@contextmanager
+def _refusing() -> Iterator[None]:
     try:
-        verdict = (_verify_proof if is_proof else _verify_receipt)(data, cert, claims)
+        yield
     except VerificationError:
         raise
     except InvalidSignature:
         raise VerificationError("the signature does not fit the transaction") from None
     except Exception as cause:  # the parsers of JSON, CBOR and X.509 share no narrower base
         raise VerificationError("the file is no well-formed receipt or proof") from cause
+
+
+def _verify_signatures(
+    receipt: Receipt, trusted: list[x509.Certificate], anchors: Anchors | None
+) -> None:
+    causes = []
+    for cert in trusted:
+        try:
+            with _refusing():
+                receipt.verify(cert)
+            break
+        except VerificationError as refusal:
+            causes.append(str(refusal))
+    else:
+        raise VerificationError("; ".join(dict.fromkeys(causes)))
+    if anchors is None:
+        require(receipt.cosignatures is None, "co-signatures would stay unchecked: pass anchors")
+        return
+    with _refusing():
+        anchors.verify(receipt.cosignatures, receipt.inclusion)
+
+
+def _check_demands(verdict: Verdict, transaction_id: str | None, apps: list[str | None]) -> None:
     is_demanded = transaction_id in (None, verdict.transaction_id)
     require(is_demanded, f"the file is about transaction {verdict.transaction_id}")
     proven = verdict.answer.app if verdict.answer else {}
     voted = proven.get("digest") if proven.get("kind") == "voted" else None
-    for demanded in app, pinned_app:
+    for demanded in apps:
         require(demanded in (None, voted), "the file does not prove an answer of this app")
-    return verdict
+
+
+def _parse(data: bytes, claims: bytes | None, other: bytes | None) -> tuple[Verdict, Receipt]:
+    """Return what a file says, and the receipt whose signatures must bear that out."""
+    require(len(data) <= _MAX_FILE_BYTES, "the file is too large")
+    if b'"concordat-proof/' in data and b'"receipt_bytes"' in data:
+        return _parse_proof(data, claims, other)
+    require(other is None, "only a proof takes another receipt")
+    return _parse_bare_receipt(data, claims)
 
 
 def _format_transaction(leaf: Inclusion) -> str:
@@ -98,7 +160,7 @@ def _format_transaction(leaf: Inclusion) -> str:
     return f"{view}.{seqno}"
 
 
-def _verify_receipt(data: bytes, trusted: x509.Certificate, demanded: bytes | None) -> Verdict:
+def _parse_bare_receipt(data: bytes, demanded: bytes | None) -> tuple[Verdict, Receipt]:
     receipt = parse_receipt(data)
     leaf = receipt.inclusion
     if demanded is not None:
@@ -107,30 +169,32 @@ def _verify_receipt(data: bytes, trusted: x509.Certificate, demanded: bytes | No
             digest = leaf.stamp(b"concordat/stamp/v1", demanded)
         require(leaf.claims_digest in (None, digest), "the receipt is about other claims")
         leaf.claims_digest = digest  # an app may have taken it out
-    receipt.verify(trusted)
-    return Verdict(_format_transaction(leaf), leaf.claims_digest, None)
+    return Verdict(_format_transaction(leaf), leaf.claims_digest, None), receipt
 
 
-def _verify_proof(data: bytes, trusted: x509.Certificate, demanded: bytes | None) -> Verdict:
+def _parse_proof(
+    data: bytes, demanded: bytes | None, other: bytes | None
+) -> tuple[Verdict, Receipt]:
     members = json.loads(data)
     claims_text, request, response, receipt_bytes = (decode_base64url(members[p]) for p in _PARTS)
     is_exact = encode_proof(claims_text, request, response, receipt_bytes) == data
     require(is_exact, "the proof was changed or formatted: use the file as it was saved")
     receipt = parse_receipt(receipt_bytes)
     require(receipt.encode() == receipt_bytes, "the proof's receipt is not as a node writes it")
+    if other is not None:
+        receipt = parse_receipt(other)  # the stamp ties it to the same transaction
     leaf = receipt.inclusion
     is_stamped = leaf.claims_digest == leaf.stamp(b"concordat/answer/v1", claims_text)
     require(is_stamped, "no node gave this answer in the transaction of the receipt")
     require(len(claims_text) <= _MAX_CLAIMS_BYTES, "the claims are too long")
     claims = json.loads(claims_text)
     answer = _match_answer(claims, request, response)
-    receipt.verify(trusted)
     digest = parse_digest(claims["claims_digest"]) if "claims_digest" in claims else None
     if demanded is not None:
         require(digest == sha256(demanded), "the proof is about other claims")
         is_genuine = claims.get("inference") or not demanded.startswith(_INFERENCE)
         require(is_genuine, "an app set these claims, and no model gave them")
-    return Verdict(_format_transaction(leaf), digest, answer)
+    return Verdict(_format_transaction(leaf), digest, answer), receipt
 
 
 def _match_answer(claims: dict[str, Any], request: bytes, response: bytes) -> Answer:
@@ -150,4 +214,15 @@ def _match_answer(claims: dict[str, Any], request: bytes, response: bytes) -> An
         response_type=claims["response_type"],
         response=response,
         wrote=claims["wrote"],
+        unsigned=_find_unsigned(claims, request),
     )
+
+
+def _find_unsigned(claims: dict[str, Any], request: bytes) -> tuple[str, ...]:
+    if all(caller["policy"] != "user_cose_sign1" for caller in claims["caller"]):
+        return "method", "target", "body"
+    header = {}
+    with suppress(VerificationError), _refusing():  # what cannot be read counts as unsigned
+        header = cose.check_labels(cose.decode(cose.decode(request.removeprefix(cose.TAG))[0]))
+    labels = {"method": cose.METHOD, "target": cose.TARGET}
+    return tuple(part for part, label in labels.items() if header.get(label) != claims[part])

@@ -4,10 +4,7 @@ A missing or mistyped part may raise one of Python's own errors. `verify` turns 
 """
 
 import base64
-import hashlib
 import json
-import re
-from dataclasses import dataclass
 from itertools import pairwise
 from typing import Any
 
@@ -19,11 +16,11 @@ from cryptography.hazmat.primitives.serialization import Encoding
 
 from . import _certificates as certificates
 from . import _cose as cose
+from ._cosignatures import Statement
 from ._errors import VerificationError, require
+from ._inclusion import Inclusion, parse_digest, parse_transaction_id
 
 _MAX_RECEIPT_BYTES = 1 << 20
-_MAX_EVIDENCE_BYTES = 1024
-_MAX_STEPS = 64
 _MAX_ENDORSEMENTS = 64
 _DIGEST_BYTES = 32
 _CCF_TREE, _ISSUED_AT, _INCLUSION, _LEAF, _PATH = 2, 6, -1, 1, 2
@@ -32,6 +29,7 @@ _NOT_BARE = "this is no bare receipt of a transaction: use `concordat receipt ve
 _MEMBERS = {
     "ca_endorsement",
     "cert",
+    "cosignatures",
     "is_signature_transaction",
     "leaf_components",
     "node_id",
@@ -42,54 +40,8 @@ _MEMBERS = {
 _LEAF_MEMBERS = {"claims_digest", "commit_evidence", "write_set_digest"}
 
 
-def sha256(*parts: bytes) -> bytes:
-    return hashlib.sha256(b"".join(parts)).digest()
-
-
-def parse_digest(text: str) -> bytes:
-    require(re.fullmatch("[0-9a-fA-F]{64}", text), "a digest is not SHA-256 in hexadecimal")
-    return bytes.fromhex(text)
-
-
-def _parse_transaction_id(text: str) -> tuple[int, int]:
-    require(re.fullmatch(r"[0-9]{1,20}\.[0-9]{1,20}", text), "the receipt names no transaction")
-    view, seqno = map(int, text.split("."))
-    require(0 < view < 2**64 and 0 < seqno < 2**64, "the receipt names no transaction")
-    return view, seqno
-
-
-@dataclass
-class Inclusion:
-    """A leaf and its path to the root. Each step says whether its sibling is on the left."""
-
-    write_set_digest: bytes
-    evidence: str
-    claims_digest: bytes | None
-    path: list[tuple[bool, bytes]]
-
-    def __post_init__(self) -> None:
-        require(len(self.evidence.encode()) <= _MAX_EVIDENCE_BYTES, "the evidence is too long")
-        require(len(self.path) <= _MAX_STEPS, "the path has too many steps")
-
-    def transaction(self) -> tuple[int, int]:
-        kind, transaction_id, _ = self.evidence.split(":")
-        require(kind == "ce", "the receipt names no transaction")
-        return _parse_transaction_id(transaction_id)
-
-    def stamp(self, domain: bytes, claims: bytes) -> bytes:
-        """Return the claims digest with which a node, and no app, vouches for claims."""
-        return sha256(domain, b"\0", sha256(self.evidence.encode()), sha256(claims))
-
-    def root(self) -> bytes:
-        evidence_digest = sha256(self.evidence.encode())
-        digest = sha256(self.write_set_digest, evidence_digest, self.claims_digest or b"")
-        for is_left, sibling in self.path:
-            digest = sha256(sibling, digest) if is_left else sha256(digest, sibling)
-        return digest
-
-
 def _check_members(members: dict[str, Any], known: set[str]) -> dict[str, Any]:
-    """Refuse what would stay unchecked, such as co-signatures. Null counts as absent."""
+    """Refuse what would stay unchecked. Null counts as absent."""
     require(members.keys() <= known, _NOT_BARE)
     return {name: value for name, value in members.items() if value is not None}
 
@@ -124,6 +76,8 @@ class JSONReceipt:
             parse_digest(leaf["claims_digest"]) if "claims_digest" in leaf else None,
             [_parse_step(step) for step in steps],
         )
+        cosigned = members.get("cosignatures")
+        self.cosignatures = None if cosigned is None else Statement(cosigned)
         self._node_id = members["node_id"]
         self._node = _parse_pem(members["cert"])
         self._endorsements = [_parse_pem(text) for text in endorsements]
@@ -146,7 +100,7 @@ class JSONReceipt:
     def encode(self) -> bytes:
         """Write the receipt as a node does."""
         leaf = self.inclusion
-        members = {
+        members: dict[str, Any] = {
             "cert": _encode_pem(self._node),
             "leaf_components": {
                 "claims_digest": (leaf.claims_digest or b"").hex(),
@@ -159,6 +113,8 @@ class JSONReceipt:
         }
         if self._ca_endorsement:
             members["ca_endorsement"] = _encode_pem(_parse_pem(self._ca_endorsement))
+        if self.cosignatures:
+            members["cosignatures"] = self.cosignatures.members()
         if self._endorsements:
             members["service_endorsements"] = [_encode_pem(cert) for cert in self._endorsements]
         return json.dumps(members, sort_keys=True, separators=(",", ":")).encode()
@@ -198,6 +154,8 @@ def _parse_chain(x5chain: object) -> list[x509.Certificate]:
 class COSEReceipt:
     """A root that the service has signed."""
 
+    cosignatures = None
+
     def __init__(self, data: bytes) -> None:
         self._message = cose.parse_detached(data)
         header, unprotected = self._message.header, self._message.unprotected
@@ -217,7 +175,7 @@ class COSEReceipt:
         require(self._is_signer(signer), "another service signed the receipt")
         self._message.verify(certificates.public_key(signer), self.inclusion.root())
         view, seqno = self.inclusion.transaction()
-        signed_view, signed_seqno = _parse_transaction_id(self._message.header["ccf.v1"]["txid"])
+        signed_view, signed_seqno = parse_transaction_id(self._message.header["ccf.v1"]["txid"])
         is_later = signed_seqno > seqno and signed_view >= view
         require(is_later, "the signature is older than the transaction")
 
@@ -236,6 +194,9 @@ class COSEReceipt:
         return cose.encode(self._message.protected, unprotected, None, self._message.signature)
 
 
-def parse_receipt(data: bytes) -> JSONReceipt | COSEReceipt:
+Receipt = JSONReceipt | COSEReceipt
+
+
+def parse_receipt(data: bytes) -> Receipt:
     require(len(data) <= _MAX_RECEIPT_BYTES, "the receipt is too large")
     return COSEReceipt(data) if data.startswith(cose.TAG) else JSONReceipt(data)

@@ -1,14 +1,16 @@
 """What calls return."""
 
 import json
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Any
 
 import httpx
 
 from ._errors import ConcordatError, VerificationError
-from ._proof import decode_base64url, encode_proof
+from ._proof import decode_base64url, encode_proof, fits_response
 
 _MALFORMED = (ValueError, LookupError, TypeError, AttributeError, RecursionError)
 
@@ -42,24 +44,41 @@ class Result:
         return self._error_member("message")
 
     @property
+    def wrote(self) -> bool | None:
+        """Whether the handler's writes were kept. None if the node does not say."""
+        return {"yes": True, "no": False}.get(self.headers.get("x-concordat-wrote", ""))
+
+    @property
+    def first_status(self) -> int | None:
+        """The status of a first response that was too large to store, if the node knows it."""
+        text = self.headers.get("x-concordat-first-status", "")
+        return int(text) if re.fullmatch("[1-9][0-9]{2}", text) else None
+
+    @property
     def has_proof(self) -> bool:
-        """Whether a receipt came."""
-        return "x-concordat-receipt" in self.headers
+        """Whether a receipt of this very response came."""
+        return self._proof is not None
 
     @property
     def proof(self) -> bytes:
         """The file for `verify`: a proof, or a bare receipt if the endpoint is not provable."""
-        if not self.has_proof:
-            raise VerificationError("the response came without a receipt: check has_proof first")
+        if self._proof is None:
+            raise VerificationError("the response came without its receipt: check has_proof first")
+        return self._proof
+
+    @cached_property
+    def _proof(self) -> bytes | None:
         try:
-            receipt = decode_base64url(self.headers["x-concordat-receipt"])
+            file = decode_base64url(self.headers["x-concordat-receipt"])
             claims = decode_base64url(self.headers.get("x-concordat-proof", ""))
-        except ValueError:
-            raise VerificationError("the response's proof is not base64url") from None
-        if not claims:
-            return receipt
-        request = _without_signature(self.request_body, claims)
-        return encode_proof(claims, request, self.body, receipt)
+        except (KeyError, ValueError):
+            return None
+        if claims:
+            request = _without_signature(self.request_body, claims)
+            file = encode_proof(claims, request, self.body, file)
+        elif self.wrote is False:  # the receipt is of a transaction that the handler only read
+            return None
+        return file if fits_response(file, self.transaction_id, self.status) else None
 
     def _error_member(self, name: str) -> str | None:
         try:
@@ -99,11 +118,19 @@ def parse_page(result: Result, path: str) -> Page:
     """Keep only path and query of the link, so that any node can answer, and no other host."""
     try:
         value = result.json()
-        link = value.get("nextLink") or value.get("@nextLink")
-        url = httpx.URL("https://node" + path).join(link) if link else None
+        link, key = value.get("nextLink") or value.get("@nextLink"), value.get("next")
+        url = httpx.URL("https://node" + path)
+        if link:
+            return Page(value, url.join(link).raw_path.decode())
     except (*_MALFORMED, httpx.InvalidURL):
         raise ConcordatError("the response is no page of a list: check the path") from None
-    return Page(value, url.raw_path.decode() if url else None)
+    if key in (None, ""):
+        return Page(value, None)
+    if type(key) not in (str, int, float) or url.params.get("after") == str(key):
+        raise ConcordatError(
+            "the page's `next` is no key that leads on: it must be the next `after`"
+        )
+    return Page(value, url.copy_set_param("after", str(key)).raw_path.decode())
 
 
 def parse_events(result: Result) -> tuple[list[Event], str]:

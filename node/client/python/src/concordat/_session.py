@@ -1,41 +1,44 @@
 """What both clients share: their settings, and how arguments become a call."""
 
-import random
+import math
 import re
 import ssl
 import time
-from collections.abc import AsyncIterator, Awaitable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Mapping, Sequence
 
 import httpx
 from cryptography.hazmat.primitives.serialization import Encoding
 
 from . import _certificates as certificates
-from ._call import PROOF, Call, Failure, is_https, new_key
+from ._attempt import Replies
+from ._call import PROOF, Call, is_https, new_key
 from ._credentials import Certificate, Credential, Signer, Token, encode_body
-from ._result import Result
 
 Headers = Mapping[str, str] | None
 
-_CALL_TIMEOUT_SECONDS = 60.0
-_SILENCE_TIMEOUT_SECONDS = 30.0
-_MIN_BYTES_PER_SECOND = 1 << 10  # below this rate a node counts as silent
-# Written bytes wait in the system's buffers, and get the time that a bad link needs for them.
-_DRAIN_BYTES_PER_SECOND, _MAX_BUFFERED_BYTES = 32 << 10, 4 << 20
-_PIECE_BYTES = 64 << 10
-_CONNECT_TIMEOUT_SECONDS = 5.0
 _EVENT_WAIT_SECONDS = 20
-_MAX_BODY_BYTES = 64 << 20
 _COSE = "application/cose"
 _NAME = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)
 _VALUE = re.compile(r"([!-~]([ -~]*[!-~])?)?")
-_RESERVED = ("content-length", "idempotency-key", "transfer-encoding", "x-concordat-wait")
+_RESERVED = (
+    "content-length",
+    "idempotency-key",
+    "transfer-encoding",
+    "x-concordat-attempt",
+    "x-concordat-wait",
+)
 
 
 class Session:
     """The addresses, trust and credential of a client."""
 
     def __init__(
-        self, urls: str | Sequence[str], ca: certificates.PEM, credential: Credential | None
+        self,
+        urls: str | Sequence[str],
+        ca: certificates.PEM | None,
+        credential: Credential | None,
+        proxy: str | None,
+        tls: ssl.SSLContext | None,
     ) -> None:
         self._nodes = [_parse_url(u) for u in (urls.split(",") if isinstance(urls, str) else urls)]
         if not self._nodes:
@@ -44,11 +47,13 @@ class Session:
             raise TypeError("the credential must be a Certificate, a Token or a Signer")
         self._credential = credential
         self.node = 0  # where the next call begins; any value is right, so threads need no lock
-        self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # without the system's authorities
-        trusted, _ = certificates.load_trust(ca)
-        self.tls.load_verify_locations(cadata=trusted.public_bytes(Encoding.DER))
-        if isinstance(credential, Certificate):
-            self.tls.load_cert_chain(credential.cert, credential.key)
+        self.answered_at = -math.inf
+        self.replies = Replies()
+        self.proxy = None if proxy is None else _parse_proxy(proxy)
+        self.tls = _prepare_tls(tls, ca, credential)
+
+    def note_answer(self) -> None:
+        self.answered_at = time.monotonic()
 
     def fetch_token(self) -> str | Awaitable[str] | None:
         if not isinstance(self._credential, Token):
@@ -78,12 +83,23 @@ class Session:
             call.headers["x-concordat-read"] = "linearizable"
         return call
 
+    def page(self, path: str, *, linearizable: bool) -> Call:
+        call = self.read(path, None, linearizable=linearizable, proof=False)
+        call.is_patient = True
+        return call
+
     def poll(self, path: str, cursor: str) -> Call:
         path, _, given = path.partition("?")
         query = httpx.QueryParams(given).set("wait", _EVENT_WAIT_SECONDS)
         if cursor:
             query = query.set("after", cursor)
-        return self._new_call("GET", f"{path}?{query}", None, None)
+        call = self._new_call("GET", f"{path}?{query}", None, None)
+        call.is_patient = call.is_poll = True
+        return call
+
+    def fetch_receipt(self, transaction_id: str, node: int) -> Call:
+        path = f"/node/receipt?{httpx.QueryParams(transaction_id=transaction_id)}"
+        return Call(self._nodes, node, "GET", path, httpx.Headers(), b"", is_for_receipt=True)
 
     def _new_call(self, method: str, path: str, body: object, extra: Headers) -> Call:
         if not _NAME.fullmatch(method):
@@ -93,10 +109,43 @@ class Session:
         headers = _validate_headers(extra or {})
         content, content_type = encode_body(body)
         if isinstance(self._credential, Signer) and headers.get("content-type") != _COSE:
-            content, headers["content-type"] = self._credential.sign(content), _COSE
+            content = self._credential.sign(content, method=method, target=path)
+            headers["content-type"] = _COSE
         elif content_type:
             headers.setdefault("content-type", content_type)
         return Call(self._nodes, self.node, method, path, headers, content)
+
+
+def _prepare_tls(
+    tls: ssl.SSLContext | None, ca: certificates.PEM | None, credential: Credential | None
+) -> ssl.SSLContext:
+    if tls is None:
+        if ca is None:
+            raise ValueError("name the certificate to trust, such as ca_cert.pem")
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # without the system's authorities
+        if isinstance(credential, Certificate):
+            tls.load_cert_chain(credential.cert, credential.key)
+    elif tls.verify_mode != ssl.CERT_REQUIRED or not tls.check_hostname:
+        raise ValueError("the ssl_context must verify certificates and host names")
+    elif isinstance(credential, Certificate):  # all users of the context would become that caller
+        raise ValueError(
+            "load the client certificate into the ssl_context, and give no Certificate"
+        )
+    if ca is not None:
+        for cert in certificates.load_trust(ca)[0]:
+            tls.load_verify_locations(cadata=cert.public_bytes(Encoding.DER))
+    return tls
+
+
+def _parse_proxy(text: str) -> httpx.Proxy:
+    try:
+        url = httpx.URL(text)
+    except httpx.InvalidURL:  # its message could quote the password
+        url = httpx.URL()
+    if url.scheme not in ("http", "https") or not url.host or url.raw_path != b"/":
+        raise ValueError("the proxy must be like http://HOST:PORT or https://USER:PASSWORD@HOST")
+    tls = ssl.create_default_context() if url.scheme == "https" else None
+    return httpx.Proxy(url, ssl_context=tls)
 
 
 def _parse_url(text: str) -> str:
@@ -127,72 +176,3 @@ def authorize(call: Call, token: object) -> None:
     if not re.fullmatch(r"[!-~]+", token.strip()):
         raise ValueError("a token must be one word of ASCII")
     call.headers["authorization"] = "Bearer " + token.strip()
-
-
-class Deadline:
-    """The end of a call. Unless the program chose it, it cuts off no attempt whose bytes move."""
-
-    def __init__(self, timeout: float | None) -> None:
-        self.is_total = timeout is not None
-        self._at = time.monotonic() + (timeout or _CALL_TIMEOUT_SECONDS)
-
-    def left(self) -> float:
-        return self._at - time.monotonic()
-
-
-def jitter(delay: float, limit: float, retry_after: float = 0) -> float:
-    return max(0, min(retry_after + random.uniform(delay / 2, delay), limit))
-
-
-class _Pieces(httpx.SyncByteStream, httpx.AsyncByteStream):
-    """A request's body in pieces, since httpx gives each piece the whole timeout of a write."""
-
-    def __init__(self, body: bytes, deadline: Deadline) -> None:
-        self._body, self._deadline = body, deadline
-
-    def __iter__(self) -> Iterator[bytes]:
-        for at in range(0, len(self._body), _PIECE_BYTES):
-            if self._deadline.is_total and self._deadline.left() < 0:
-                raise httpx.WriteTimeout("the request is too slow")
-            yield self._body[at : at + _PIECE_BYTES]
-
-    async def __aiter__(self) -> AsyncIterator[bytes]:
-        for piece in self:
-            yield piece
-
-
-class Attempt:
-    """One request, with the bounds of its response."""
-
-    def __init__(self, call: Call, deadline: Deadline) -> None:
-        left = deadline.left()
-        if left <= 0:
-            raise call.give_up()
-        silence = min(left, _SILENCE_TIMEOUT_SECONDS)
-        seconds = silence + min(len(call.body), _MAX_BUFFERED_BYTES) / _DRAIN_BYTES_PER_SECOND
-        if deadline.is_total:
-            seconds = min(seconds, left)
-        timeout = httpx.Timeout(seconds, connect=min(left, _CONNECT_TIMEOUT_SECONDS), pool=silence)
-        self.request = call.request()
-        self.request.stream = _Pieces(call.body, deadline)
-        self.request.extensions["timeout"] = timeout.as_dict()
-        self._deadline = deadline
-        self._due = time.monotonic() + silence + len(call.body) / _MIN_BYTES_PER_SECOND
-        self._body = bytearray()
-
-    def receive(self, chunk: bytes) -> None:
-        self._body += chunk
-        if len(self._body) > _MAX_BODY_BYTES:
-            raise httpx.ReadError("the response is too large")
-        self._due += len(chunk) / _MIN_BYTES_PER_SECOND
-        if time.monotonic() > self._due or (self._deadline.is_total and self._deadline.left() < 0):
-            raise httpx.ReadTimeout("the response is too slow")
-
-    def result(self, response: httpx.Response) -> Result:
-        return Result(
-            response.status_code, response.headers, bytes(self._body), self.request.content
-        )
-
-    def failure(self, error: Exception) -> Failure:
-        unsent = isinstance(error, httpx.ConnectError | httpx.ConnectTimeout | httpx.PoolTimeout)
-        return Failure(f"{self.request.url.netloc.decode()}: {error!r:.300}", sent=not unsent)

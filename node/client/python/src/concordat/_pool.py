@@ -1,0 +1,204 @@
+"""The connections of a client in one process, and the slots for which its calls queue.
+
+httpx looks at all its connections and waiting requests for each request, which costs the square of
+their number. So each of its transports here has one connection, and carries one request at a time.
+These bare transports have no retries, redirects or cookies, and take no proxy from the environment.
+"""
+
+import asyncio
+import os
+import socket
+import threading
+import time
+from collections import defaultdict, deque
+from collections.abc import Callable, Iterator
+from contextlib import aclosing, closing, contextmanager, suppress
+from dataclasses import dataclass
+from typing import Any, Generic, TypeVar
+
+import httpx
+
+from ._attempt import Attempt, Deadline
+from ._call import CLOSED, Failure
+from ._result import Result
+from ._session import Session
+
+_IDLE_TIMEOUT_SECONDS = 5.0
+_LIMITS = httpx.Limits(max_connections=1, keepalive_expiry=_IDLE_TIMEOUT_SECONDS)
+
+_Transport = TypeVar("_Transport", httpx.HTTPTransport, httpx.AsyncHTTPTransport)
+
+_forks = 0
+
+
+def _count_fork() -> None:
+    global _forks
+    _forks += 1
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_count_fork)
+
+
+def this_process() -> tuple[int, int]:
+    """A child may get the id of an ancestor, and a server in C may fork without telling Python."""
+    return os.getpid(), _forks
+
+
+@dataclass(eq=False)
+class _Connection(Generic[_Transport]):
+    transport: _Transport
+    address: bytes
+    stream: Any = None  # httpcore's, once it has connected
+    idle_since: float = 0
+
+
+class _Pool(Generic[_Transport]):
+    def __init__(self, open_transport: Callable[[], _Transport]) -> None:
+        self.is_closed = False
+        self._open_transport: Callable[[], _Transport] = open_transport
+        self._lock = threading.Lock()
+        self._busy: set[_Connection[_Transport]] = set()
+        self._idle: dict[bytes, deque[_Connection[_Transport]]] = defaultdict(deque)
+
+    def _take(self, attempt: Attempt) -> _Connection[_Transport]:
+        address = attempt.request.url.netloc
+        with self._lock:
+            idle = self._idle[address]
+            connection = idle.pop() if idle else _Connection(self._open_transport(), address)
+            self._busy.add(connection)
+        return connection
+
+    def _put(self, connection: _Connection[_Transport], outcome: Result | Failure | None) -> bool:
+        """Keep a connection for the next request, if its last one ended with its own response."""
+        with self._lock:
+            self._busy.discard(connection)
+            if self.is_closed or not isinstance(outcome, Result):
+                return False
+            connection.idle_since = time.monotonic()
+            self._idle[connection.address].append(connection)
+            return True
+
+    def _pop_expired(self) -> _Connection[_Transport] | None:
+        oldest = time.monotonic() - _IDLE_TIMEOUT_SECONDS
+        with self._lock:
+            for idle in self._idle.values():
+                if idle and (self.is_closed or idle[0].idle_since < oldest):
+                    return idle.popleft()
+        return None
+
+    def _mark_closed(self) -> list[Any]:
+        """Return the streams of the attempts that are under way."""
+        with self._lock:
+            self.is_closed = True
+            return [connection.stream for connection in self._busy if connection.stream]
+
+    def _trace(self, attempt: Attempt, event: str, info: dict[str, Any]) -> None:
+        if event == "http11.send_request_headers.started":
+            if self.is_closed:
+                raise httpx.ConnectError(CLOSED)
+            attempt.begin(is_tunnel=info["request"].method == b"CONNECT")
+
+
+class SyncPool(_Pool[httpx.HTTPTransport]):
+    def __init__(self, session: Session, size: int) -> None:
+        tls, proxy = session.tls, session.proxy
+        super().__init__(lambda: httpx.HTTPTransport(verify=tls, proxy=proxy, limits=_LIMITS))
+        self._slots = threading.Semaphore(size)
+        self._closing = threading.Event()
+
+    @contextmanager
+    def slot(self, deadline: Deadline) -> Iterator[None]:
+        """Wait for a slot. The block runs without one if the program's timeout is over."""
+        seconds = min(deadline.left(), threading.TIMEOUT_MAX) if deadline.is_total else None
+        has_slot = self._slots.acquire(timeout=seconds)
+        try:
+            yield
+        finally:
+            if has_slot:
+                self._slots.release()
+
+    def pause(self, seconds: float) -> None:
+        self._closing.wait(seconds)
+
+    def send(self, attempt: Attempt) -> Result | Failure:
+        while expired := self._pop_expired():
+            expired.transport.close()
+        connection = self._take(attempt)
+
+        def trace(event: str, info: dict[str, Any]) -> None:
+            if event.endswith(".start_tls.complete"):
+                connection.stream = info["return_value"]
+            self._trace(attempt, event, info)
+
+        attempt.request.extensions["trace"] = trace
+        outcome: Result | Failure | None = None
+        try:
+            response = connection.transport.handle_request(attempt.request)
+            with closing(response):
+                for chunk in response.iter_raw():
+                    attempt.receive(chunk)
+            outcome = attempt.result(response)
+        except (httpx.TransportError, OSError) as error:
+            outcome = attempt.failure(error)
+        finally:
+            if not self._put(connection, outcome):
+                connection.transport.close()
+        return outcome
+
+    def close(self) -> None:
+        for stream in self._mark_closed():
+            # Only this wakes a thread that reads. SSLSocket's own would let it write in plain text.
+            with suppress(OSError):
+                socket.socket.shutdown(stream.get_extra_info("socket"), socket.SHUT_RDWR)
+        self._closing.set()
+        self._slots.release()  # each queued call ends, and hands this slot on
+        while idle := self._pop_expired():
+            idle.transport.close()
+
+
+class AsyncPool(_Pool[httpx.AsyncHTTPTransport]):
+    def __init__(self, session: Session, size: int) -> None:
+        tls, proxy = session.tls, session.proxy
+        super().__init__(lambda: httpx.AsyncHTTPTransport(verify=tls, proxy=proxy, limits=_LIMITS))
+        self.slots = asyncio.Semaphore(size)
+        self._closing = asyncio.Event()
+
+    async def pause(self, seconds: float) -> None:
+        with suppress(asyncio.TimeoutError):
+            await asyncio.wait_for(self._closing.wait(), seconds)
+
+    async def send(self, attempt: Attempt) -> Result | Failure:
+        while expired := self._pop_expired():
+            await expired.transport.aclose()
+        connection = self._take(attempt)
+
+        async def trace(event: str, info: dict[str, Any]) -> None:
+            if event.endswith(".connect_tcp.complete"):
+                connection.stream = info["return_value"]
+            self._trace(attempt, event, info)
+
+        attempt.request.extensions["trace"] = trace
+        outcome: Result | Failure | None = None
+        try:
+            response = await connection.transport.handle_async_request(attempt.request)
+            async with aclosing(response):
+                async for chunk in response.aiter_raw():
+                    attempt.receive(chunk)
+            outcome = attempt.result(response)
+        except (httpx.TransportError, OSError) as error:
+            outcome = attempt.failure(error)
+        finally:
+            # The transport does not know of a stream whose handshake was cancelled.
+            if not self._put(connection, outcome) and connection.stream:
+                await connection.stream.aclose()
+        return outcome
+
+    async def aclose(self) -> None:
+        streams = self._mark_closed()
+        self._closing.set()
+        self.slots.release()  # each queued call ends, and hands this slot on
+        for stream in streams:
+            await stream.aclose()
+        while idle := self._pop_expired():
+            await idle.transport.aclose()

@@ -1,0 +1,282 @@
+"""Forks, queues, cancellation, close, proxies and TLS contexts, at nodes that keep connections."""
+
+import asyncio
+import base64
+import json
+import os
+import queue
+import select
+import socket
+import ssl
+import threading
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, suppress
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from typing import Any
+
+import concordat
+import pytest
+
+PATIENCE_SECONDS = 30
+
+
+class Handler(BaseHTTPRequestHandler):
+    """Answers with the path and the client's port. Paths with `hold` wait for `release`."""
+
+    server: "Server"
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+
+    def do_GET(self) -> None:
+        self.rfile.read(int(self.headers.get("content-length", 0)))
+        if "hold" in self.path:
+            self.server.held.put(self.path)
+            self.server.release.wait()
+        body = json.dumps([self.path, self.client_address[1]]).encode()
+        self.send_response_only(200)
+        if "foreign" in self.path and len(self.server.ports) == 1:
+            self.send_header("x-concordat-reply-to", "another")
+        self.send_header("content-length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    do_POST = do_GET
+
+    def do_CONNECT(self) -> None:
+        is_admitted = self.headers["proxy-authorization"] == "Basic " + base64.b64encode(
+            b"me:s3cret"
+        ).decode("ascii")
+        self.close_connection = True
+        self.send_response_only(200 if is_admitted else 407)
+        self.end_headers()
+        if not is_admitted:
+            return
+        with socket.create_connection(("127.0.0.1", int(self.path.split(":")[1]))) as node:
+            other = {node: self.connection, self.connection: node}
+            while data := (source := select.select(list(other), [], [])[0][0]).recv(1 << 16):
+                other[source].sendall(data)
+
+
+class Server(ThreadingHTTPServer):
+    request_queue_size = 128
+
+    def __init__(self, identity: Path | None) -> None:
+        super().__init__(("127.0.0.1", 0), Handler)
+        self.url = f"{'https' if identity else 'http'}://127.0.0.1:{self.server_address[1]}"
+        self.ports: list[int] = []
+        self.held: queue.Queue[str] = queue.Queue()
+        self.release = threading.Event()
+        self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER) if identity else None
+        if self.tls and identity:
+            self.tls.load_cert_chain(identity)
+
+    def finish_request(self, request: Any, client_address: Any) -> None:
+        self.ports.append(client_address[1])
+        with suppress(OSError), ExitStack() as stack:
+            if self.tls:
+                request = stack.enter_context(self.tls.wrap_socket(request, server_side=True))
+            Handler(request, client_address, self)
+
+    def wait_held(self, count: int) -> None:
+        for _ in range(count):
+            self.held.get(timeout=PATIENCE_SECONDS)
+
+
+@pytest.fixture
+def start(cleanup: ExitStack) -> Callable[[Path | None], Server]:
+    def start_server(identity: Path | None) -> Server:
+        server = cleanup.enter_context(Server(identity))
+        threading.Thread(target=server.serve_forever, args=[0.005], daemon=True).start()
+        cleanup.callback(server.shutdown)
+        cleanup.callback(server.release.set)
+        return server
+
+    return start_server
+
+
+@pytest.fixture
+def node(start: Any, ca: Path) -> Any:
+    return start(ca)
+
+
+def in_child(task: Callable[[], object]) -> None:
+    """Run a task in a forked process, and demand that its result is not False."""
+    if not (child := os.fork()):
+        try:
+            os._exit(1 if task() is False else 0)
+        finally:
+            os._exit(2)
+    assert os.waitpid(child, 0)[1] == 0
+
+
+@pytest.mark.filterwarnings("ignore:.*fork")
+def test_connections_do_not_outlive_a_fork(node: Server, ca: Path) -> None:
+    with ThreadPoolExecutor() as threads, concordat.connect(node.url, ca, max_connections=1) as c:
+        port = c.read("/app/x").json()[1]
+        in_child(lambda: c.read("/app/x").json()[1] != port)
+        held = threads.submit(c.read, "/app/hold")
+        node.wait_held(1)
+        in_child(lambda: c.read("/app/x"))  # although the parent has the only slot
+        in_child(c.close)
+        node.release.set()
+        assert held.result().json()[1] == port
+
+
+@pytest.mark.filterwarnings("ignore:.*fork")
+def test_each_event_loop_has_its_connections(node: Server, ca: Path) -> None:
+    client = concordat.connect_async(node.url, ca)
+
+    def port() -> Any:
+        return asyncio.run(client.read("/app/x")).json()[1]
+
+    first = port()
+    in_child(lambda: port() != first)
+    assert port() != first
+
+
+def test_a_connection_with_a_foreign_response_is_dropped(node: Server, connect: Any) -> None:
+    assert connect(node).read("/app/foreign").json()[1] == node.ports[1]
+
+
+def test_threads_queue_and_keep_their_connections(node: Server, ca: Path) -> None:
+    paths = [f"/app/hold/{i}" for i in range(200)]
+    with (
+        ThreadPoolExecutor(48) as threads,
+        concordat.connect(node.url, ca, max_connections=30) as c,
+    ):
+        results = threads.map(lambda path: c.submit("POST", path).json()[0], paths)
+        node.wait_held(30)
+        node.release.set()
+        assert list(results) == paths
+    assert len(node.ports) == 30
+
+
+def test_tasks_queue_and_readers_take_no_slot(node: Server, ca: Path) -> None:
+    async def run() -> None:
+        async with concordat.connect_async(node.url, ca, max_connections=3) as client:
+            readers = [asyncio.ensure_future(anext(client.events("/hold"), 0)) for _ in range(5)]
+            await asyncio.to_thread(node.wait_held, 5)
+            paths = [f"/app/{i}" for i in range(200)]
+            results = await asyncio.gather(*(client.submit("POST", path) for path in paths))
+            assert [result.json()[0] for result in results] == paths
+        assert await asyncio.gather(*readers) == 5 * [0]
+
+    asyncio.run(asyncio.wait_for(run(), PATIENCE_SECONDS))
+    assert len(node.ports) == 5 + 3
+
+
+@pytest.mark.parametrize(("timeout", "answers"), [(None, 20), (60, 8)])
+def test_only_a_given_timeout_counts_a_queue_that_moves(
+    timeout: float | None, answers: int, node: Server, ca: Path, pauses: list[float]
+) -> None:
+    async def run() -> list[Any]:
+        async def read() -> None:
+            await client.read("/app/x")
+            pauses.append(1)  # moves the clock
+
+        async with concordat.connect_async(
+            node.url, ca, timeout=timeout, max_connections=1
+        ) as client:
+            return await asyncio.gather(*(read() for _ in range(20)), return_exceptions=True)
+
+    outcomes = [type(outcome) for outcome in asyncio.run(run())]
+    assert outcomes == answers * [type(None)] + (20 - answers) * [concordat.NotRunError]
+
+
+def test_close_ends_each_thread(node: Server, ca: Path) -> None:
+    with ThreadPoolExecutor(4) as threads, concordat.connect(node.url, ca, max_connections=1) as c:
+        reader = threads.submit(lambda: list(c.events("/app/hold")))
+        sent = threads.submit(c.submit, "POST", "/app/hold")
+        node.wait_held(2)
+        queued = [threads.submit(c.submit, "POST", "/app/hold") for _ in range(2)]
+        c.close()
+        assert reader.result(10) == []
+        assert isinstance(sent.exception(10), concordat.OutcomeUnknownError)
+        assert all(isinstance(call.exception(10), concordat.NotRunError) for call in queued)
+        with pytest.raises(concordat.NotRunError, match="closed"):
+            c.read("/app/x")
+    assert len(node.ports) == 2
+
+
+def test_close_ends_each_task(node: Server, ca: Path) -> None:
+    async def run() -> list[Any]:
+        async with concordat.connect_async(node.url, ca, max_connections=1) as client:
+            calls = [client.submit("POST", "/app/hold") for _ in range(3)]
+            outcomes = asyncio.gather(*calls, return_exceptions=True)
+            await asyncio.to_thread(node.wait_held, 1)
+        return await asyncio.wait_for(outcomes, 10)
+
+    want = [concordat.OutcomeUnknownError, concordat.NotRunError, concordat.NotRunError]
+    assert [type(outcome) for outcome in asyncio.run(run())] == want
+
+
+def test_a_cancelled_call_counts_against_its_node(node: Server, ca: Path) -> None:
+    async def run(silent: socket.socket) -> None:
+        urls = [f"https://127.0.0.1:{silent.getsockname()[1]}", node.url]
+        async with concordat.connect_async(urls, ca, max_connections=1) as client:
+            call = asyncio.create_task(client.submit("POST", "/app/x"))
+            connection, _ = await asyncio.to_thread(silent.accept)
+            with connection:
+                connection.settimeout(PATIENCE_SECONDS)
+                await asyncio.to_thread(connection.recv, 1 << 16)
+                call.cancel()
+                with suppress(ConnectionResetError):  # the client must hang up
+                    while await asyncio.to_thread(connection.recv, 1 << 16):
+                        pass
+            await client.submit("POST", "/app/x")
+
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        asyncio.run(run(silent))
+        assert not select.select([silent], [], [], 0)[0]
+
+
+@pytest.mark.parametrize("is_secure", [False, True])
+def test_a_proxy_gets_a_tunnel(
+    is_secure: bool,
+    node: Server,
+    start: Any,
+    connect: Any,
+    stranger: Path,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    proxy = start(stranger if is_secure else None)
+    monkeypatch.setenv("SSL_CERT_FILE", str(stranger))
+    monkeypatch.setenv("HTTPS_PROXY", proxy.url)
+    connect(node).read("/app/x")
+    assert not proxy.ports
+    client = connect(node, proxy=proxy.url.replace("//", "//me:s3cret@"))
+    assert [client.submit("POST", path).json()[0] for path in ("/a", "/b")] == ["/a", "/b"]
+    assert len(proxy.ports) == 1
+    with pytest.raises(concordat.NotRunError, match="CERTIFICATE_VERIFY_FAILED"):
+        connect(start(stranger), proxy=proxy.url.replace("//", "//me:s3cret@")).submit("POST", "/a")
+    with pytest.raises(concordat.NotRunError, match="407") as raised:
+        connect(node, proxy=proxy.url.replace("//", "//you:s3cret@")).submit("POST", "/a")
+    assert "s3cret" not in str(raised.value)
+    with pytest.raises(ValueError, match="proxy"):
+        connect(node, proxy="127.0.0.1:1")
+
+
+def test_each_certificate_of_a_file_is_trusted(start: Any, ca: Path, stranger: Path) -> None:
+    for identity in ca, stranger:
+        with concordat.connect(start(identity).url, ca.read_bytes() + stranger.read_bytes()) as c:
+            c.read("/app/x")
+
+
+def test_a_program_brings_its_tls_context(node: Server, ca: Path, stranger: Path) -> None:
+    assert node.tls
+    node.tls.verify_mode = ssl.CERT_REQUIRED
+    node.tls.load_verify_locations(stranger)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.load_cert_chain(stranger)
+    for trusted in ca, None:
+        with concordat.connect(node.url, trusted, ssl_context=context) as client:
+            client.read("/app/x")
+    with pytest.raises(ValueError, match="give no Certificate"):
+        concordat.connect(node.url, ca, concordat.Certificate(ca, ca), ssl_context=context)
+    with pytest.raises(ValueError, match="to trust"):
+        concordat.connect(node.url, None)
+    context.check_hostname = False
+    with pytest.raises(ValueError, match="must verify"):
+        concordat.connect(node.url, ca, ssl_context=context)
