@@ -49,6 +49,43 @@ export function decodePem(pem: Data, label: string): Uint8Array {
   return base64.decode(body.replace(/[ \t\r\n]/g, ""));
 }
 
+/** Decodes all blocks with a label, in a file that a person may have edited. */
+export function decodeAllPem(pem: Data, label: string): Uint8Array[] {
+  const lines = toText(pem).split("\n");
+  const blocks = lines
+    .map((line) => line.trim())
+    .join("\n")
+    .split(`-----BEGIN ${label}-----`);
+  // An empty block stands for none, so that it throws too.
+  return (blocks.length > 1 ? blocks.slice(1) : [""]).map((block) =>
+    decodePem(`-----BEGIN ${label}-----${block}`, label),
+  );
+}
+
+/** Returns a certificate's PEM text, as nodes write it. */
+export function encodePem(der: Uint8Array): string {
+  const lines = base64.encode(der).replace(/.{1,64}/g, "$&\n");
+  return `-----BEGIN CERTIFICATE-----\n${lines}-----END CERTIFICATE-----\n`;
+}
+
+function curveOf(key: x509.SubjectPublicKeyInfo): Curve {
+  const curve = CURVES[hex.encode(new Uint8Array(key.algorithm.parameters ?? []))];
+  check(curve, "a key is not on P-256, P-384 or P-521");
+  return curve;
+}
+
+/** Checks a signature that has r and s side by side, by a key as SubjectPublicKeyInfo. */
+export async function isSignedBy(
+  spki: Uint8Array,
+  message: Uint8Array,
+  signature: Uint8Array,
+  { namedCurve, hash } = curveOf(AsnConvert.parse(spki, x509.SubjectPublicKeyInfo)),
+): Promise<boolean> {
+  const algorithm = { name: "ECDSA", namedCurve, hash };
+  const key = await crypto.subtle.importKey("spki", toBuffer(spki), algorithm, false, ["verify"]);
+  return crypto.subtle.verify(algorithm, key, toBuffer(signature), toBuffer(message));
+}
+
 export class Certificate {
   readonly curve: Curve;
   readonly #fields: x509.TBSCertificate;
@@ -80,9 +117,7 @@ export class Certificate {
       "a certificate names two algorithms",
     );
     const key = this.#fields.subjectPublicKeyInfo;
-    const curve = CURVES[hex.encode(new Uint8Array(key.algorithm.parameters ?? []))];
-    check(curve, "a certificate has no key on P-256, P-384 or P-521");
-    this.curve = curve;
+    this.curve = curveOf(key);
     this.#publicKey = toDer(key);
     this.#signature = new Uint8Array(parsed.signatureValue);
     this.#constraints = this.#extension(x509.id_ce_basicConstraints, x509.BasicConstraints);
@@ -111,10 +146,8 @@ export class Certificate {
     return this.#hasProfile(1, CERT_SIGN);
   }
 
-  /** The PEM text, as nodes write it. */
   get pem(): string {
-    const lines = base64.encode(this.der).replace(/.{1,64}/g, "$&\n");
-    return `-----BEGIN CERTIFICATE-----\n${lines}-----END CERTIFICATE-----\n`;
+    return encodePem(this.der);
   }
 
   keyId(): Promise<string> {
@@ -122,15 +155,8 @@ export class Certificate {
   }
 
   /** Checks a signature that has r and s side by side. */
-  async signed(
-    message: Uint8Array,
-    signature: Uint8Array,
-    hash = this.curve.hash,
-  ): Promise<boolean> {
-    const algorithm = { name: "ECDSA", namedCurve: this.curve.namedCurve, hash };
-    const spki = toBuffer(this.#publicKey);
-    const key = await crypto.subtle.importKey("spki", spki, algorithm, false, ["verify"]);
-    return crypto.subtle.verify(algorithm, key, toBuffer(signature), toBuffer(message));
+  signed(message: Uint8Array, signature: Uint8Array, hash = this.curve.hash): Promise<boolean> {
+    return isSignedBy(this.#publicKey, message, signature, { ...this.curve, hash });
   }
 
   signedDer(message: Uint8Array, signature: Uint8Array, hash: string): Promise<boolean> {

@@ -12,6 +12,8 @@ export const Label = {
   x5chain: 33,
   dataStructure: 395,
   proofs: 396,
+  method: "concordat.msg.method",
+  target: "concordat.msg.target",
 } as const;
 
 export function decodeCbor(bytes: Uint8Array): unknown {

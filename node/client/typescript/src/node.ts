@@ -1,9 +1,12 @@
 // The entry point `concordat`, for Node.js.
 import { createPrivateKey } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { createSecureContext, type SecureContext } from "node:tls";
 import { type Data, toText } from "./bytes.js";
+import { encodePem } from "./certificate.js";
 import { Client, type ClientOptions } from "./client.js";
 import type { RequestCredential, Signer } from "./credential.js";
+import { checkOptions } from "./options.js";
 import { readProfile } from "./profile.js";
 import { NodeTransport } from "./transport-node.js";
 import { parseTrust } from "./trust.js";
@@ -18,25 +21,34 @@ export interface Credential extends RequestCredential {
   key?: Data;
 }
 
+export interface ConnectOptions extends ClientOptions {
+  /** The `http` or `https` URL of a proxy that takes `CONNECT`. None comes from the environment. */
+  proxy?: string;
+  /** The program's own TLS context, with its client certificate. `ca` is added to it. */
+  secureContext?: SecureContext;
+}
+
 /**
  * Returns a client for a service. The first call opens a connection.
  *
- * @param ca the content of `ca_cert.pem`; or, until a recovery, of `service_cert.pem` or a pin
+ * @param ca the content of `ca_cert.pem`, of a pin, or until a recovery of `service_cert.pem`. It
+ *   may be `null` beside a `secureContext`
  */
 export function connect(
   urls: string | readonly string[],
-  ca: Data,
+  ca: Data | null,
   credential: Credential = {},
-  options?: ClientOptions,
+  options: ConnectOptions = {},
 ): Client {
-  const { cert, key, token, signer } = credential;
-  if (!cert !== !key) throw new TypeError("give both cert and key, or neither");
-  const tls = { ca: parseTrust(ca).pem, cert: cert && toText(cert), key: key && toText(key) };
+  checkOptions("the credential", credential, ["cert", "key", "token", "signer"]);
+  checkOptions("connect", options, ["timeout", "maxConnections", "proxy", "secureContext"]);
+  const { token, signer } = credential;
+  const { timeout, maxConnections, proxy, secureContext } = options;
   return new Client(
     urls,
-    new NodeTransport(tls),
+    new NodeTransport(prepareTls(ca, credential, secureContext), proxy),
     { token, signer: signer && withPkcs8(signer) },
-    options,
+    { timeout, maxConnections },
   );
 }
 
@@ -49,14 +61,38 @@ export function connect(
 export function connectProfile(
   name?: string,
   credential?: Credential,
-  options?: ClientOptions,
+  options?: ConnectOptions,
 ): Client {
   const { urls, serviceCert } = readProfile(name);
   return connect(urls, readFileSync(serviceCert), credential, options);
 }
 
+function prepareTls(
+  ca: Data | null,
+  { cert, key }: Credential,
+  own?: SecureContext,
+): SecureContext {
+  if (!cert !== !key) throw new TypeError("give both cert and key, or neither");
+  if (ca == null && !own) throw new TypeError("give the certificate to trust, as in ca_cert.pem");
+  const trusted = ca == null ? [] : parseTrust(ca).certificates.map(encodePem);
+  if (!own) {
+    return createSecureContext({
+      ca: trusted,
+      cert: cert && toText(cert),
+      key: key && toText(key),
+    });
+  }
+  if (cert) throw new TypeError("put cert and key into the secureContext, not into the credential");
+  const native = own.context as { addCACert?(pem: string): void } | undefined;
+  if (!native?.addCACert)
+    throw new TypeError("make the secureContext with tls.createSecureContext");
+  for (const pem of trusted) native.addCACert(pem);
+  return own;
+}
+
 /** WebCrypto does not read the form `EC PRIVATE KEY`. */
 function withPkcs8(signer: Signer): Signer {
+  checkOptions("the signer", signer, ["cert", "key", "type"]);
   const key = createPrivateKey(toText(signer.key)).export({ type: "pkcs8", format: "pem" });
   return { ...signer, key };
 }

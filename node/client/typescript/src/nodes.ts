@@ -1,10 +1,15 @@
 // Sends a request to one node after another, as long as its rules allow.
-import { type CallDetails, NotRunError, OutcomeUnknownError, RefusedError } from "./errors.js";
+import type { Failures } from "./failures.js";
+import { type CallDetails, NotRunError, OutcomeUnknownError, RefusedError } from "./outcomes.js";
+import { Replies } from "./replies.js";
 import { proofOf, Result } from "./result.js";
-import type { Rules, Step } from "./rules.js";
-import { backOff, withSilenceTimeout } from "./time.js";
-import { ConnectError, type HttpRequest, type Transport } from "./transport.js";
+import { lacksReceipt, readRules, type Rules, type Step } from "./rules.js";
+import { backOff, withSilenceTimeout, withTimeout } from "./time.js";
+import { ATTEMPT_HEADER, ConnectError, type HttpRequest, type Transport } from "./transport.js";
 
+export const CALL_TIMEOUT_MS = 60_000;
+/** What proxies usually take. */
+const HEADER_LIMIT_BYTES = 4096;
 const SILENCE_TIMEOUT_MS = 30_000;
 const MAX_RETRY_AFTER_SECONDS = 60;
 const MAX_REDIRECTS = 20;
@@ -17,12 +22,15 @@ export interface Call {
   signal: AbortSignal;
   deadline: number;
   /** Also ends an attempt whose bytes move. */
-  cutOff: AbortSignal | undefined;
+  cutOff: AbortSignal;
+  /** Only the call of an iterator reports the attempts that it retries. */
+  failures?: Failures;
 }
 
 export class Nodes {
   readonly #origins: string[];
   readonly #transport: Transport;
+  readonly #replies = new Replies();
   /** The index of the address at which calls begin. */
   #preferred = 0;
 
@@ -42,12 +50,14 @@ export class Nodes {
     while (!signal.aborted) {
       const url = location ?? `${this.#origins[index]}${path}`;
       const { step, result, cause } = await this.#attempt(url, call);
-      if (step === "done" && result) return result;
+      if (step === "done" && result) return this.#withReceipt(result, call);
       details.idempotencyKey = rules.idempotencyKey;
       details.result = result ?? details.result;
       // An earlier failure says more than that the time is over.
       if (result || !signal.aborted || pauses === 0) details.cause = cause;
-      if (step === "refused") throw new RefusedError(details);
+      if (step === "refused" && result) {
+        throw new RefusedError({ ...details, result: await this.#withReceipt(result, call) });
+      }
       if (step === "resend") continue;
       if (step === "redirect" && redirects < MAX_REDIRECTS) {
         redirects++;
@@ -61,9 +71,32 @@ export class Nodes {
         redirects = 0;
       }
       if (step === "give up") break;
-      await backOff(pauses++, signal, retryAfterMs(result));
+      if (step !== "poll" && !signal.aborted) await call.failures?.report(new NotRunError(details));
+      await backOff(pauses++, [signal], retryAfterMs(result));
     }
     throw rules.inDoubt ? new OutcomeUnknownError(details) : new NotRunError(details);
+  }
+
+  /** Fetches a receipt for which the headers had no room. The outcome does not depend on that. */
+  async #withReceipt(answer: Result, { request, rules, cutOff }: Call): Promise<Result> {
+    const { transactionId: id, headers } = answer;
+    const isAsked = "x-concordat-wait" in rules.headers();
+    if (!id || !isAsked || !headers.has("x-concordat-receipt-at")) return answer;
+    const call = {
+      path: `/node/receipt?transaction_id=${encodeURIComponent(id)}`,
+      request: { method: "GET", headers: new Headers() },
+      rules: readRules({}, lacksReceipt),
+      deadline: performance.now() + CALL_TIMEOUT_MS,
+      cutOff,
+    };
+    try {
+      const fetch = (signal: AbortSignal) => this.call({ ...call, signal });
+      const receipt = await withTimeout(CALL_TIMEOUT_MS, [cutOff], fetch);
+      return new Result(answer, await proofOf(answer, request.body, receipt.body));
+    } catch (error) {
+      console.warn(`concordat: transaction ${id} has no proof: ${(error as Error).message}`);
+      return answer;
+    }
   }
 
   async #attempt(
@@ -72,6 +105,11 @@ export class Nodes {
   ): Promise<CallDetails & { step: Step }> {
     const headers = new Headers(request.headers);
     for (const [name, value] of Object.entries(rules.headers())) headers.set(name, value);
+    if (headers.has("x-concordat-wait") && !headers.has("x-concordat-header-limit")) {
+      headers.set("x-concordat-header-limit", String(HEADER_LIMIT_BYTES));
+    }
+    const id = crypto.randomUUID();
+    headers.set(ATTEMPT_HEADER, id);
     try {
       const silence = Math.min(SILENCE_TIMEOUT_MS, deadline - performance.now());
       const sent = request.body?.length ?? 0;
@@ -79,6 +117,12 @@ export class Nodes {
         this.#transport.send(url, { ...request, headers, onReceived }, signal),
       );
       const result = new Result(response, await proofOf(response, request.body));
+      const { host } = new URL(url);
+      if (!this.#replies.belongs(host, id, result)) {
+        throw new Error(
+          `a response of ${host} with status ${result.status} is not the node's reply`,
+        );
+      }
       return { step: rules.afterAnswer(result), result };
     } catch (cause) {
       return { step: cause instanceof ConnectError ? "retry" : rules.afterLoss(), cause };

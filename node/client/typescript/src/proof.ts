@@ -1,7 +1,9 @@
 // The file that proves an answer (docs/spec/proofs.md).
 import { base64urlnopad } from "@scure/base";
+import { Tagged } from "cborg";
 import { concat, equal, sha256Hex, toBytes, toText } from "./bytes.js";
-import { asHexDigest, asObject, asString, check } from "./check.js";
+import { asArray, asBytes, asHexDigest, asMap, asObject, asString, check } from "./check.js";
+import { decodeCbor, Label } from "./cose.js";
 
 const FILE_VERSION = "concordat-proof/1";
 const CLAIMS_VERSION = "concordat-answer/1";
@@ -36,6 +38,9 @@ export interface Claims {
   inference?: boolean;
   wrote: boolean;
 }
+
+/** A part of a request. */
+export type Part = "method" | "target" | "body";
 
 export type Proof = Record<"claims" | "request" | "response" | "receipt", Uint8Array>;
 
@@ -86,6 +91,20 @@ export async function parseClaims({ claims, request, response }: Proof): Promise
   check(json.request_digest === (await sha256Hex(request)), "another request was answered");
   check(json.response_digest === (await sha256Hex(response)), "another response was given");
   return json as unknown as Claims; // The stamp shows that a node wrote the rest.
+}
+
+/** Lists the parts of a proof's request that no signature of the caller covers. */
+export function findUnsigned(claims: Claims, request: Uint8Array): Part[] {
+  const parts = ["method", "target"] as const;
+  if (claims.caller.every(({ policy }) => policy !== "user_cose_sign1")) return [...parts, "body"];
+  try {
+    const message = decodeCbor(request);
+    const [bytes] = asArray(message instanceof Tagged ? message.value : message, 4);
+    const header = asMap(decodeCbor(asBytes(bytes)));
+    return parts.filter((part) => header.get(Label[part]) !== claims[part]);
+  } catch {
+    return [...parts]; // What cannot be read counts as unsigned.
+  }
 }
 
 function encodePart(bytes: Uint8Array): string {

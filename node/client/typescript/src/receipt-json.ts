@@ -3,6 +3,7 @@ import { base64, hex } from "@scure/base";
 import { toBytes } from "./bytes.js";
 import { Certificate } from "./certificate.js";
 import { asArray, asHexDigest, asObject, asString, check } from "./check.js";
+import { Statement } from "./cosignatures.js";
 import { type Inclusion, MAX_PATH_STEPS, NOT_BARE, type Receipt, rootPreimage } from "./receipt.js";
 
 const MAX_ENDORSEMENTS = 64;
@@ -10,6 +11,7 @@ const MAX_ENDORSEMENTS = 64;
 const MEMBERS = [
   "ca_endorsement",
   "cert",
+  "cosignatures",
   "is_signature_transaction",
   "leaf_components",
   "node_id",
@@ -22,6 +24,7 @@ const asCertificate = (value: unknown) => Certificate.fromPem(asString(value));
 
 export class JsonReceipt implements Receipt {
   readonly inclusion: Inclusion;
+  readonly cosignatures?: Statement;
   readonly #node: Certificate;
   readonly #nodeId: string;
   readonly #signature: Uint8Array;
@@ -32,6 +35,7 @@ export class JsonReceipt implements Receipt {
     check(json.leaf == null, "the receipt names no transaction");
     checkMembers(json, MEMBERS);
     this.inclusion = parseInclusion(asObject(json.leaf_components), json.proof);
+    if (json.cosignatures != null) this.cosignatures = new Statement(json.cosignatures);
     this.#nodeId = asString(json.node_id);
     this.#signature = base64.decode(asString(json.signature));
     this.#node = asCertificate(json.cert);
@@ -46,6 +50,7 @@ export class JsonReceipt implements Receipt {
     const json = {
       ca_endorsement: this.#caEndorsement?.pem,
       cert: this.#node.pem,
+      cosignatures: this.cosignatures,
       leaf_components: {
         claims_digest: claimsDigest && hex.encode(claimsDigest),
         commit_evidence: commitEvidence,
@@ -77,7 +82,7 @@ export class JsonReceipt implements Receipt {
   }
 }
 
-/** Refuses what would stay unchecked, such as co-signatures. */
+/** Refuses what would stay unchecked. */
 function checkMembers(json: unknown, known: string[]): void {
   const isBare = Object.keys(asObject(json)).every((name) => known.includes(name));
   check(isBare, NOT_BARE);

@@ -1,6 +1,7 @@
 // The answer to a call.
 import { decodePart, encodeProof, withoutSignature } from "./proof.js";
-import type { HttpResponse } from "./transport.js";
+import { type HttpResponse, REPLY_TO_HEADER } from "./transport.js";
+import { fitsResponse } from "./verify.js";
 
 export class Result {
   readonly status: number;
@@ -8,6 +9,10 @@ export class Result {
   readonly body: Uint8Array;
   /** `VIEW.SEQNO` of the request's transaction. For a plain read, the newest one that it saw. */
   readonly transactionId?: string;
+  /** Whether the handler's writes were kept, if the node says so. */
+  readonly wrote?: boolean;
+  /** The status of a first response that was too large to store, if the node knows it. */
+  readonly firstStatus?: number;
   /** The file for `verify`: a proof, or a bare receipt if the endpoint is not provable. */
   readonly proof?: Uint8Array;
 
@@ -16,6 +21,9 @@ export class Result {
     this.headers = response.headers;
     this.body = response.body;
     this.transactionId = response.headers.get("x-ms-ccf-transaction-id") ?? undefined;
+    this.wrote = parseWrote(response.headers);
+    const firstStatus = response.headers.get("x-concordat-first-status") ?? "";
+    this.firstStatus = /^[1-9]\d\d$/.test(firstStatus) ? Number(firstStatus) : undefined;
     this.proof = proof;
   }
 
@@ -40,16 +48,27 @@ export class Result {
   }
 }
 
-/** Builds the proof of a response, and does not verify it. */
+/** At a node that does not reply to attempts, an app can set this header. */
+function parseWrote(headers: Headers): boolean | undefined {
+  const text = headers.has(REPLY_TO_HEADER) ? headers.get("x-concordat-wrote") : undefined;
+  return text === "yes" || text === "no" ? text === "yes" : undefined;
+}
+
+/** Builds the proof of a response, if its receipt is of this very response. */
 export async function proofOf(
-  response: HttpResponse,
+  { status, headers, body }: HttpResponse,
   sent: Uint8Array = new Uint8Array(),
+  receipt = decodeHeader(headers.get("x-concordat-receipt")),
 ): Promise<Uint8Array | undefined> {
-  const receipt = decodeHeader(response.headers.get("x-concordat-receipt"));
-  const claims = decodeHeader(response.headers.get("x-concordat-proof"));
-  if (!receipt || !claims) return receipt;
-  const request = withoutSignature(sent, claims);
-  return encodeProof({ claims, request, response: response.body, receipt });
+  if (!receipt) return undefined;
+  const transactionId = headers.get("x-ms-ccf-transaction-id") ?? undefined;
+  const claims = decodeHeader(headers.get("x-concordat-proof"));
+  if (!claims) {
+    if (parseWrote(headers) === false) return undefined; // The handler only read that transaction.
+    return (await fitsResponse(receipt, transactionId, status)) ? receipt : undefined;
+  }
+  const proof = { claims, request: withoutSignature(sent, claims), response: body, receipt };
+  return (await fitsResponse(proof, transactionId, status)) ? encodeProof(proof) : undefined;
 }
 
 /** A malformed header counts as absent, since it must not hide the outcome of a write. */

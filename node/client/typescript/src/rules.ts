@@ -32,15 +32,26 @@ const isRedirect = (answer: Result) => [307, 308].includes(answer.status) && isN
 const isUnavailable = (answer: Result) =>
   isError(answer, 404, "FrontendNotOpen") || (answer.status >= 500 && isNotExecuted(answer));
 
-const isNodeFailure = ({ status, headers }: Result) =>
-  status >= 500 && !HANDLER_HEADERS.some((name) => headers.has(name));
+export const isHandlerFailure = ({ status, headers }: Result) =>
+  status >= 500 && HANDLER_HEADERS.some((name) => headers.has(name));
+
+const isNodeFailure = (answer: Result) => answer.status >= 500 && !isHandlerFailure(answer);
 
 const isOlderNode = (answer: Result) =>
   isError(answer, 400, "InvalidHeaderValue") &&
   !answer.transactionId &&
   answer.error?.message.includes("x-concordat-");
 
-export function readRules(headers: Record<string, string>): Rules {
+/** An iterator also retries these refusals. */
+export const mayPass = ({ status }: Result) => status === 408 || status === 429 || status >= 500;
+
+/** A node may lag behind the one that committed. */
+export const lacksReceipt = (answer: Result) => isError(answer, 404, "TransactionPendingOrUnknown");
+
+export function readRules(
+  headers: Record<string, string>,
+  isRetried?: (answer: Result) => boolean,
+): Rules {
   return {
     inDoubt: false,
     // A GET that writes would do so at each retry.
@@ -49,6 +60,8 @@ export function readRules(headers: Record<string, string>): Rules {
     afterAnswer(answer) {
       if (answer.status === 202 && answer.headers.has("retry-after")) return "poll";
       if (isSuccess(answer)) return "done";
+      if (isRetried?.(answer)) return "retry";
+      if (answer.wrote !== undefined) return "refused";
       if (isRedirect(answer)) return "redirect";
       return isUnavailable(answer) || isNodeFailure(answer) ? "retry" : "refused";
     },
@@ -81,7 +94,13 @@ export class WriteRules implements Rules {
 
   afterAnswer(answer: Result): Step {
     if (isSuccess(answer)) return "done";
-    if (isError(answer, 409, "ResponseNotStored") && answer.transactionId) return "done";
+    if (isError(answer, 409, "ResponseNotStored") && answer.transactionId) {
+      return (answer.firstStatus ?? 200) < 300 ? "done" : "refused";
+    }
+    if (answer.wrote !== undefined) {
+      // This is the handler's own answer. If it has used the key, no earlier attempt can run.
+      return this.inDoubt && !answer.wrote ? "give up" : "refused";
+    }
     if (isRedirect(answer)) return "redirect";
     const step = this.#askForLess(answer);
     if (step) return step;

@@ -1,5 +1,7 @@
 // What a client needs of an HTTP stack.
 
+export const ATTEMPT_HEADER = "x-concordat-attempt";
+export const REPLY_TO_HEADER = "x-concordat-reply-to";
 const MAX_RESPONSE_BYTES = 256 << 20;
 
 export interface HttpRequest {
@@ -27,6 +29,8 @@ export interface Transport {
 /** A failure before any byte of the request was sent. */
 export class ConnectError extends Error {
   override readonly name = "ConnectError";
+  /** The certificate is not trusted. */
+  isStranger = false;
 }
 
 export async function readBody(

@@ -3,8 +3,17 @@ import { hex } from "@scure/base";
 import { type Data, equal, sha256, sha256Hex, toBytes, toText } from "./bytes.js";
 import { Certificate } from "./certificate.js";
 import { asObject, check } from "./check.js";
+import { Anchors, type Cosigner } from "./cosignatures.js";
 import { VerificationError } from "./errors.js";
-import { type Claims, parseClaims, parseProof, type Proof } from "./proof.js";
+import { checkOptions } from "./options.js";
+import {
+  type Claims,
+  findUnsigned,
+  type Part,
+  parseClaims,
+  parseProof,
+  type Proof,
+} from "./proof.js";
 import { CoseReceipt } from "./receipt-cose.js";
 import { JsonReceipt } from "./receipt-json.js";
 import { type Receipt, stamp, transactionIdOf } from "./receipt.js";
@@ -22,6 +31,12 @@ export interface Expected {
   claims?: Data;
   /** The digest of the app that members deployed. A bare receipt cannot show it. */
   app?: string;
+  /** The file of `/node/service/anchors`. It demands the co-signatures in `require`. */
+  anchors?: Data;
+  /** The default with `anchors` is `["majority"]`. */
+  require?: readonly Cosigner[];
+  /** A co-signed or newer receipt, which takes the place of a proof's own. */
+  receipt?: Data;
 }
 
 /** What is proven. */
@@ -30,7 +45,19 @@ export interface Verdict {
   /** The digest of the ledger's entry, in hex. */
   writeSetDigest: string;
   /** Only a proof has it. Compare app, caller, target and status with what you expect. */
-  answer?: { claims: Claims; request: Uint8Array; response: Uint8Array };
+  answer?: {
+    claims: Claims;
+    request: Uint8Array;
+    response: Uint8Array;
+    /** What no signature of the caller covers. */
+    unsigned: Part[];
+  };
+}
+
+/** What a file says, and the receipt whose signatures must bear that out. */
+interface Parsed {
+  verdict: Verdict;
+  receipt: Receipt;
 }
 
 /**
@@ -44,21 +71,63 @@ export async function verify(
   trusted: Data,
   expected: Expected = {},
 ): Promise<Verdict> {
-  const { pem, app = expected.app } = parseTrust(trusted);
-  const anchor = Certificate.fromPem(pem);
+  const known = ["transactionId", "claims", "app", "anchors", "require", "receipt"];
+  checkOptions("verify", expected, known);
+  const { certificates, app = expected.app } = parseTrust(trusted);
+  const anchors = parseAnchors(expected);
   check(app === (expected.app ?? app), "the pin names another app than the expected one");
   check(file, "there is no proof or receipt");
   try {
-    const bytes = toBytes(file);
-    check(bytes.length <= MAX_FILE_BYTES, "the file is larger than 64 MiB");
-    const json = parseUnlessCose(bytes);
-    return json && "receipt_bytes" in json
-      ? await verifyProof(await parseProof(bytes, json), anchor, { ...expected, app })
-      : await verifyBareReceipt(parseReceipt(bytes), anchor, { ...expected, app });
+    const { verdict, receipt } = await parseFile(toBytes(file), { ...expected, app });
+    await verifyUnderAny(receipt, certificates);
+    const cosignatures = receipt instanceof JsonReceipt ? receipt.cosignatures : undefined;
+    check(anchors || !cosignatures, "co-signatures would stay unchecked: pass anchors");
+    await anchors?.verify(cosignatures, receipt.inclusion);
+    return verdict;
   } catch (cause) {
     if (cause instanceof VerificationError) throw cause;
     throw new VerificationError("the file is no well-formed proof or receipt", { cause });
   }
+}
+
+/** Checks all but the signatures, for which a client behind a proxy may lack the certificate. */
+export async function fitsResponse(
+  file: Proof | Uint8Array,
+  transactionId: string | undefined,
+  status: number,
+): Promise<boolean> {
+  const expected = { transactionId };
+  const parsing = "claims" in file ? matchProof(file, expected) : matchBareReceipt(file, expected);
+  return parsing.then(
+    ({ verdict }) => status === (verdict.answer?.claims.status ?? status),
+    () => false,
+  );
+}
+
+function parseAnchors({ anchors, require }: Expected): Anchors | undefined {
+  if (anchors !== undefined) return new Anchors(anchors, require ?? ["majority"]);
+  if (require === undefined) return undefined;
+  throw new TypeError("co-signatures are verified against anchors: pass their file");
+}
+
+async function verifyUnderAny(receipt: Receipt, certificates: Uint8Array[]): Promise<void> {
+  const causes = new Set<string>();
+  for (const der of certificates) {
+    try {
+      return await receipt.verify(Certificate.fromDer(der));
+    } catch (error) {
+      if (!(error instanceof VerificationError)) throw error;
+      causes.add(error.message);
+    }
+  }
+  throw new VerificationError([...causes].join("; "));
+}
+
+async function parseFile(bytes: Uint8Array, expected: Expected): Promise<Parsed> {
+  check(bytes.length <= MAX_FILE_BYTES, "the file is larger than 64 MiB");
+  const json = parseUnlessCose(bytes);
+  if (json && "receipt_bytes" in json) return matchProof(await parseProof(bytes, json), expected);
+  return matchBareReceipt(bytes, expected);
 }
 
 function parseUnlessCose(bytes: Uint8Array): Record<string, unknown> | undefined {
@@ -71,14 +140,12 @@ function parseReceipt(bytes: Uint8Array): Receipt {
   return json ? new JsonReceipt(json) : new CoseReceipt(bytes);
 }
 
-async function verifyProof(
-  proof: Proof,
-  anchor: Certificate,
-  expected: Expected,
-): Promise<Verdict> {
+async function matchProof(proof: Proof, expected: Expected): Promise<Parsed> {
   const claims = await parseClaims(proof);
-  const receipt = parseReceipt(proof.receipt);
-  check(equal(receipt.encode(), proof.receipt), "the proof's receipt is not as a node writes it");
+  const own = parseReceipt(proof.receipt);
+  check(equal(own.encode(), proof.receipt), "the proof's receipt is not as a node writes it");
+  // The stamp ties another receipt to the same transaction.
+  const receipt = expected.receipt === undefined ? own : parseReceipt(toBytes(expected.receipt));
   const { claimsDigest } = receipt.inclusion;
   const want = await stamp("concordat/answer/v1", receipt.inclusion, proof.claims);
   check(claimsDigest && equal(claimsDigest, want), "no node gave this answer in the transaction");
@@ -92,15 +159,14 @@ async function verifyProof(
     check(claims.claims_digest === (await sha256Hex(expected.claims)), "the app set other claims");
     check(claims.inference || !isInference(expected.claims), "no model gave these claims");
   }
-  const verdict = await verifyTransaction(receipt, anchor, expected);
-  return { ...verdict, answer: { claims, request: proof.request, response: proof.response } };
+  const { request, response } = proof;
+  const answer = { claims, request, response, unsigned: findUnsigned(claims, request) };
+  return { receipt, verdict: { ...matchTransaction(receipt, expected), answer } };
 }
 
-async function verifyBareReceipt(
-  receipt: Receipt,
-  anchor: Certificate,
-  expected: Expected,
-): Promise<Verdict> {
+async function matchBareReceipt(bytes: Uint8Array, expected: Expected): Promise<Parsed> {
+  const receipt = parseReceipt(bytes);
+  check(expected.receipt === undefined, "only a proof takes another receipt");
   check(expected.app === undefined, "a bare receipt does not show which app answered");
   if (expected.claims !== undefined) {
     const want = isInference(expected.claims)
@@ -109,18 +175,13 @@ async function verifyBareReceipt(
     receipt.inclusion.claimsDigest ??= want; // An app may take it out of the JSON form.
     check(equal(receipt.inclusion.claimsDigest, want), "the receipt is for other claims");
   }
-  return verifyTransaction(receipt, anchor, expected);
+  return { receipt, verdict: matchTransaction(receipt, expected) };
 }
 
-async function verifyTransaction(
-  receipt: Receipt,
-  anchor: Certificate,
-  expected: Expected,
-): Promise<Verdict> {
+function matchTransaction(receipt: Receipt, expected: Expected): Verdict {
   const transactionId = transactionIdOf(receipt.inclusion);
   const want = expected.transactionId ?? transactionId;
   check(transactionId === want, `the receipt is about transaction ${transactionId}, not ${want}`);
-  await receipt.verify(anchor);
   return { transactionId, writeSetDigest: hex.encode(receipt.inclusion.writeSetDigest) };
 }
 

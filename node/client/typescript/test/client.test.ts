@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import { createPrivateKey, verify as verifySignature } from "node:crypto";
+import { createPrivateKey, verify as verifySignature, X509Certificate } from "node:crypto";
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { test } from "node:test";
 import type { TLSSocket } from "node:tls";
 import { inspect } from "node:util";
 import { decodeCbor, toBeSigned } from "../src/cose.js";
-import { connect, connectProfile, NotRunError, OutcomeUnknownError } from "../src/node.js";
+import { connect, connectProfile, NotRunError, OutcomeUnknownError, verify } from "../src/node.js";
 import { readProfile } from "../src/profile.js";
 import { hangUp, mockNode, newIdentity, type Reply, reply } from "./fixture.js";
 
@@ -36,13 +36,30 @@ test("a retry sends the same key, token and signature to the next node", async (
   const client = connect([a.url, b.url], service.cert, credential);
   await client.submit("POST", "/app/x", "pay");
   const [first, second] = [a.requests[0]!, b.requests[0]!];
-  assert.deepEqual({ ...first.headers, host: "" }, { ...second.headers, host: "" });
+  const own = { host: "", "x-concordat-attempt": "" };
+  assert.deepEqual({ ...first.headers, ...own }, { ...second.headers, ...own });
   assert.deepEqual(first.body, second.body);
   const [header, , payload, signature] = (decodeCbor(first.body) as { value: Uint8Array[] }).value;
   const publicKey = { key: user.cert, dsaEncoding: "ieee-p1363" } as const;
   assert.ok(verifySignature("sha384", toBeSigned(header!, payload!), publicKey, signature!));
   await client.read("/app/x");
   assert.equal(a.requests.length, 1, "the next call begins at the node that answered");
+});
+
+test("a signature covers method and target, under the key's certificate", async (t) => {
+  const node = await mockNode(t, service, ok);
+  const signer = {
+    cert: service.cert + newIdentity("other", "P-384").cert + user.cert,
+    key: user.key,
+  };
+  await connect(node.url, service.cert, { signer }).submit("put", "/app/a/../é b?to=a%2Fb&c=ü");
+  const { body, method, url } = node.requests[0]!;
+  const header = decodeCbor((decodeCbor(body) as { value: Uint8Array[] }).value[0]!);
+  const labels = header as Map<unknown, Uint8Array>;
+  const signed = ["method", "target"].map((part) => labels.get(`concordat.msg.${part}`));
+  assert.deepEqual(signed, [method, url]);
+  const userId = new X509Certificate(user.cert).fingerprint256.replaceAll(":", "").toLowerCase();
+  assert.equal(Buffer.from(labels.get(4)!).toString(), userId);
 });
 
 for (const [name, loss] of Object.entries({ hangUp, halfAnswer })) {
@@ -113,6 +130,47 @@ test("pages resume at another node, and take no host from a link", async (t) => 
     links.slice(0, 2),
   );
 });
+
+test("pages follow the last key, unless it leads nowhere", async (t) => {
+  const node = await mockNode(
+    t,
+    service,
+    ...["a&b é", 0, null].map((next) => reply(200, { next })),
+  );
+  for await (const page of connect(node.url, service.cert).pages("/app/x?after=x&of=me")) {
+    assert.ok(page.value);
+  }
+  assert.deepEqual(
+    node.requests.map(({ url }) => url),
+    ["x", "a%26b+%C3%A9", "0"].map((after) => `/app/x?after=${after}&of=me`),
+  );
+  for (const page of [{ next: "x" }, { next: true }, { nextLink: 7 }, [], null]) {
+    const { url } = await mockNode(t, service, reply(200, page));
+    await assert.rejects(connect(url, service.cert).pages("/app/x?after=x").next(), TypeError);
+  }
+});
+
+for (const name of ["pages", "events"] as const) {
+  test(`${name} report what they retry`, async (t) => {
+    const warn = t.mock.method(console, "warn", () => {});
+    const tooSlow = reply(500, {}, { "x-concordat-error-id": "7" });
+    const page = reply(200, { cursor: "C", events: [{}] });
+    const first = async (onError?: (error: Error) => unknown) => {
+      const { url } = await mockNode(t, service, tooSlow, reply(429), hangUp, tooSlow, page);
+      return connect(url, service.cert)[name]("/app/x?after=s3cret", { onError }).next();
+    };
+    const errors: Error[] = [];
+    await first((error) => errors.push(error));
+    assert.deepEqual([errors.length, warn.mock.callCount()], [4, 0]);
+    await first();
+    assert.equal(warn.mock.callCount(), 3);
+    assert.doesNotMatch(warn.mock.calls.map((call) => call.arguments).join(), /s3cret/);
+    await assert.rejects(
+      first((error) => Promise.reject(error)),
+      NotRunError,
+    );
+  });
+}
 
 test("events resume after their cursor, until a refusal", async (t) => {
   const page = (cursor: string) => reply(200, { cursor, events: [{ cursor }] });
@@ -220,4 +278,64 @@ test("bad arguments are refused before anything is sent", async (t) => {
   client.close();
   await assert.rejects(client.read("/"), /closed/);
   assert.equal(requests.length, 0);
+});
+
+test("a value that JSON would lose throws", async (t) => {
+  const { url, requests } = await mockNode(t, service, ok);
+  const client = connect(url, service.cert);
+  class Money {
+    #cents = 1;
+    get cents() {
+      return this.#cents;
+    }
+  }
+  const collections = [new Map([[1, 2]]), new Set([1]), new URLSearchParams("a=1"), new FormData()];
+  const others = [
+    NaN,
+    Infinity,
+    1n,
+    Symbol(),
+    () => 1,
+    /a/,
+    new Error(),
+    new Date(NaN),
+    new Money(),
+  ];
+  for (const lost of [...collections, ...others, Promise.resolve(1), [undefined], Array(1)]) {
+    for (const body of [lost, { a: [lost] }]) {
+      await assert.rejects(client.submit("POST", "/app/x", body), /JSON would lose/, inspect(body));
+    }
+  }
+  await assert.rejects(client.submit("POST", "/app/x", { a: new Uint8Array(1) }), /would lose/);
+  await assert.rejects(client.submit("POST", "/app/x", "\ud800"), TypeError);
+  assert.equal(requests.length, 0);
+  const kept = { a: undefined, b: new Date(0), c: Object.create(null) as object, d: [null, "😀"] };
+  await client.submit("POST", "/app/x", kept);
+  assert.equal(requests[0]!.body.toString(), JSON.stringify(kept));
+});
+
+test("an option in another library's spelling throws, and an unknown one warns", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  const { url, requests } = await mockNode(t, service, ok);
+  const client = connect(url, service.cert);
+  const calls: Record<string, (options: object) => unknown> = {
+    "key idempotency_key WithKey": (options) => client.submit("POST", "/app/x", 1, options),
+    "allowStale Proof": (options) => client.read("/app/x", options),
+    on_error: (options) => client.pages("/app/x", options).next(),
+    cursor: (options) => client.events("/app/x", options).next(),
+    "certificate privateKey": (options) => connect(url, service.cert, options),
+    message_type: (options) => connect(url, service.cert, { signer: { ...user, ...options } }),
+    "ssl_context max_connections": (options) => connect(url, service.cert, {}, options),
+    "transaction_id TxID": (options) => verify("{}", service.cert, options),
+  };
+  for (const [names, call] of Object.entries(calls)) {
+    for (const name of names.split(" ")) {
+      await assert.rejects(async () => await call({ [name]: "1" }), /here it is/, name);
+    }
+  }
+  await assert.rejects(client.submit("POST", "/app/x", 1, "my-key" as never), TypeError);
+  assert.equal(requests.length, 0);
+  await client.read("/app/x", { colour: 1 } as object);
+  await client.read("/app/x", { colour: 1 } as object);
+  assert.equal(warn.mock.callCount(), 1);
 });

@@ -27,6 +27,12 @@ export function reply(status: number, body: unknown = {}, headers = {}): Reply {
   return (response) => response.writeHead(status, headers).end(JSON.stringify(body));
 }
 
+/** Repeats the attempt's id, as nodes do since 0.5.0. */
+export function replying(next: Reply): Reply {
+  return (response) =>
+    next(response.setHeader("x-concordat-reply-to", response.req.headers["x-concordat-attempt"]!));
+}
+
 export const hangUp: Reply = (response) => response.destroy();
 
 /** Starts a node that gives the replies in turn, and then the last one again and again. */
@@ -45,7 +51,9 @@ export async function mockNode(
     };
     buffer(request).then(answer, () => response.destroy());
   });
+  const sockets: unknown[] = [];
+  server.on("connection", (socket) => sockets.push(socket));
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => server.close().closeAllConnections());
-  return { url: `https://127.0.0.1:${(server.address() as AddressInfo).port}`, requests };
+  return { url: `https://127.0.0.1:${(server.address() as AddressInfo).port}`, requests, sockets };
 }

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { Client } from "../src/client.js";
-import type { HttpResponse, Transport } from "../src/transport.js";
+import { ConnectError, type HttpResponse, type Transport } from "../src/transport.js";
 
 const ok: HttpResponse = { status: 200, headers: new Headers(), body: new Uint8Array() };
 
@@ -70,3 +70,76 @@ test("a busy service is asked again after its Retry-After", async (t) => {
   const got = await submit(t, () => Promise.resolve({ ...ok, status: 503, headers }), 1);
   assert.deepEqual(got, { outcome: "NotRunError", seconds: 60, attempts: [0, 25, 50] });
 });
+
+/** Moves the clock by seconds until the promise has settled. */
+async function settle<T>(t: TestContext, start: () => Promise<T>): Promise<T> {
+  let now = 0;
+  let isSettled = false;
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  t.mock.method(performance, "now", () => now);
+  const result = start();
+  void Promise.allSettled([result]).then(() => (isSettled = true));
+  for (await setImmediate(); !isSettled; await setImmediate()) {
+    assert.ok((now += 1000) < 1_000_000, "it does not end");
+    t.mock.timers.tick(1000);
+  }
+  return result;
+}
+
+const clientOf = (send: Transport["send"], timeout?: number) =>
+  new Client("https://a.invalid", { resends: false, send }, {}, { timeout, maxConnections: 1 });
+
+for (const [name, timeout, seconds, answers] of [
+  ["a queue that moves costs no time", undefined, 9, 20],
+  ["a timeout that the program chose includes the queue", 60_000, 9, 6],
+  ["an outage ends all queued calls together", undefined, 61, 0],
+] as const) {
+  test(name, async (t) => {
+    const send: Transport["send"] = (_url, _request, signal) =>
+      new Promise((resolve, reject) => {
+        setTimeout(() => resolve(ok), seconds * 1000);
+        signal.addEventListener("abort", () => reject(new Error("cut off")));
+      });
+    const client = clientOf(send, timeout);
+    const readAll = () => Promise.allSettled(Array.from({ length: 20 }, () => client.read("/")));
+    const outcomes = await settle(t, readAll);
+    assert.equal(outcomes.filter(({ status }) => status === "fulfilled").length, answers);
+  });
+}
+
+const page = { ...ok, body: Buffer.from('{"cursor":"C","events":[7]}') };
+const broken = { ...ok, status: 500, headers: new Headers({ "x-concordat-error-id": "7" }) };
+const down = (isStranger: boolean) =>
+  Promise.reject(Object.assign(new ConnectError(), { isStranger }));
+
+for (const [name, seconds, fail] of [
+  ["events outlast an outage", 400, () => down(false)],
+  ["events end if no node is trusted", 300, () => down(true)],
+  ["events end if the app keeps failing", 300, () => Promise.resolve(broken)],
+] as const) {
+  test(name, async (t) => {
+    const client = clientOf(() => (performance.now() < 400_000 ? fail() : Promise.resolve(page)));
+    const first = () => Promise.allSettled([client.events("/", { onError() {} }).next()]);
+    const [{ status }] = await settle(t, first);
+    assert.equal(status, seconds === 400 ? "fulfilled" : "rejected");
+    assert.ok(Math.abs(performance.now() / 1000 - seconds) <= 2);
+  });
+}
+
+for (const [status, seconds] of [
+  [200, 30],
+  [502, 60],
+] as const) {
+  test(`after replies, status ${status} without one ends a read at second ${seconds}`, async (t) => {
+    let replies = 1;
+    const client = clientOf((_, request) => {
+      if (replies-- <= 0) return Promise.resolve({ ...ok, status });
+      const id = request.headers.get("x-concordat-attempt")!;
+      return Promise.resolve({ ...ok, headers: new Headers({ "x-concordat-reply-to": id }) });
+    });
+    const second = () => Promise.allSettled([client.read("/")]);
+    const [outcome] = await settle(t, () => client.read("/").then(second));
+    assert.equal(outcome.status, status === 200 ? "fulfilled" : "rejected");
+    assert.ok(Math.abs(performance.now() / 1000 - seconds) <= 2);
+  });
+}

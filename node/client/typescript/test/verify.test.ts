@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
-import { VerificationError, verify } from "../src/node.js";
-import { decodePart, encodeProof } from "../src/proof.js";
+import { type Claims, type Cosigner, sign, VerificationError, verify } from "../src/node.js";
+import { decodePart, encodeProof, findUnsigned } from "../src/proof.js";
 import { proofOf } from "../src/result.js";
-import { vectors } from "./fixture.js";
+import { newIdentity, vectors } from "./fixture.js";
 
 interface Vector {
   name: string;
@@ -22,7 +22,12 @@ const proofs = vectors<{
 
 const receipts = vectors<{
   certificates: Record<string, string>;
-  receipts: (Vector & { receipt: string; proves?: Record<string, string> })[];
+  anchors: Record<string, string>;
+  receipts: (Vector & {
+    receipt: string;
+    proves?: Record<string, string>;
+    full?: { valid: boolean; anchors?: string; majority?: boolean; quantum?: boolean };
+  })[];
 }>("verdicts");
 assert.ok(receipts.receipts.length > 0);
 
@@ -63,6 +68,71 @@ test("the proof of a signed request lacks its signature", async () => {
   const proof = await proofOf({ status: 409, headers, body: decodePart(parts.response) }, request);
   assert.equal(Buffer.from(proof!).toString(), file);
   assert.equal(request.toString("base64"), sent); // A retry needs it.
+});
+
+for (const { name, receipt, trust, full } of receipts.receipts) {
+  if (!full?.anchors) continue;
+  test(`co-signatures: ${name}`, async () => {
+    const file = Buffer.from(receipt, "base64");
+    const require = [full.majority && "majority", full.quantum && "mldsa"].filter(Boolean);
+    const demands = { anchors: receipts.anchors[full.anchors!], require: require as Cosigner[] };
+    const args = [file, receipts.certificates[trust]!, demands] as const;
+    await (full.valid && file.includes("leaf_components") ? verify(...args) : refuses(...args));
+  });
+}
+
+test("co-signatures cannot be stretched", async () => {
+  const name = "MajorityWithstandsAStolenNode: genuine";
+  const { receipt, trust, full } = receipts.receipts.find((vector) => vector.name === name)!;
+  const [trusted, anchors] = [receipts.certificates[trust]!, receipts.anchors[full!.anchors!]];
+  const json = JSON.parse(atob(receipt)) as { cosignatures: { signatures: { key: string }[] } };
+  await verify(atob(receipt), trusted, { anchors });
+  const [one, other] = json.cosignatures.signatures;
+  for (const signatures of [[one!], [one!, one!], [one!, { ...one, key: other!.key }]]) {
+    json.cosignatures.signatures = signatures;
+    await refuses(JSON.stringify(json), trusted, { anchors });
+  }
+  const demands = [[], "majority", ["most"]].map((require) => ({ anchors, require }));
+  for (const mistake of [{ require: ["majority"] }, { anchors: "{}" }, ...demands]) {
+    await assert.rejects(verify(atob(receipt), trusted, mistake as object), TypeError);
+  }
+});
+
+test("a proof takes another receipt only of its transaction", async () => {
+  const valid = proofs.proofs.filter((vector) => vector.valid);
+  const partsOf = (file: string) => JSON.parse(file) as Record<"claims" | "receipt_bytes", string>;
+  const { file } = valid[0]!;
+  for (const other of valid) {
+    const { claims, receipt_bytes: text } = partsOf(other.file);
+    const args = [file, proofs.certificates[other.trust]!, { receipt: decodePart(text) }] as const;
+    await (claims === partsOf(file).claims ? verify(...args) : refuses(...args));
+  }
+});
+
+test("each certificate of a file is tried", async () => {
+  const { file, trust } = proofs.proofs.find((vector) => vector.valid)!;
+  const [own, other] = [proofs.certificates[trust]!, newIdentity("other").cert];
+  for (const pem of [other + own, own + other, (other + own).replaceAll("\n", " \r\n")]) {
+    await verify(file, pem);
+  }
+  await verify(file, newIdentity("proxy", "secp256k1").cert + own);
+  await refuses(file, other + other);
+  for (const damaged of [own.replace("MII", "AAA"), own.slice(0, 200)]) {
+    await assert.rejects(verify(file, own + damaged), TypeError);
+  }
+});
+
+test("a proof lists what its caller did not sign", async () => {
+  const [signer, request] = [newIdentity("user"), { method: "POST", target: "/app/pay" }];
+  const unsigned = async (policy: string, signed: object) => {
+    const claims = { caller: [{ policy }], ...request } as Claims;
+    return findUnsigned(claims, await sign(signer, new Uint8Array(), signed)).join();
+  };
+  assert.equal(await unsigned("user_cose_sign1", request), "");
+  assert.equal(await unsigned("user_cose_sign1", { ...request, method: "GET" }), "method");
+  assert.equal(await unsigned("user_cose_sign1", { ...request, target: "/app/pay?1" }), "target");
+  assert.equal(await unsigned("user_cose_sign1", {}), "method,target");
+  assert.equal(await unsigned("jwt", request), "method,target,body");
 });
 
 async function refusesEachChangedByte(file: Uint8Array, trusted: string) {
