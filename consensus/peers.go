@@ -77,8 +77,10 @@ func (r *Replica) runRead() {
 		var jobs []*core.ReadJob
 		r.withCore(func(*core.Core) { jobs, r.mu.reads = r.mu.reads, nil })
 		for _, j := range jobs {
-			var err error
-			r.reading.Time(func() { err = j.Run(r.readSegment) })
+			err := j.Run(func(first ledger.Seqno, count int) (b []byte, err error) {
+				r.reading.Time(func() { b, err = r.readSegment(first, count) })
+				return b, err
+			})
 			r.withCore(func(c *core.Core) { c.Read(j) })
 			if err != nil {
 				r.log.Warn("this node cannot read entries that another one lacks; that node will fetch them", "err", err)

@@ -42,12 +42,18 @@ type healthState struct {
 
 // peerHealth is what this node knows of another voter.
 type peerHealth struct {
-	report  health.Report // the peer's own word; it stands while the peer is silent
-	linkAge time.Duration
+	report health.Report // the peer's own word; it stands while the peer is silent
+	// For how long the peer has got none of this node's bytes, and this node none of the peer's. The
+	// peer told the second at noticeAt.
+	outboundAge, inboundAge, noticeAt time.Duration
 	// Fields of a leader: the committed entries that the peer lacks, and what follows from them.
 	lag     health.Backlog
 	finding health.Stall
 }
+
+// linkAge returns for how long the link has been stuck in either direction. Requests that backups
+// forward need the way to the leader as much as entries need the way back.
+func (p *peerHealth) linkAge() time.Duration { return max(p.outboundAge, p.inboundAge) }
 
 // Health is what a node knows of its own health, of that of the other voters, and of commits.
 type Health struct {
@@ -70,7 +76,7 @@ func (c *Core) ObserveAges(ages health.Ages) { c.health.observed = ages }
 // ObserveLink records for how long a peer that answers has got none of the bytes sent to it.
 func (c *Core) ObserveLink(peer uint64, age time.Duration) {
 	if p := c.health.peers[peer]; p != nil {
-		p.linkAge = age
+		p.outboundAge = age
 	}
 }
 
@@ -78,6 +84,7 @@ func (c *Core) ObserveLink(peer uint64, age time.Duration) {
 func (c *Core) ObserveNotice(peer uint64, n health.Notice) {
 	if p := c.health.peers[peer]; p != nil {
 		p.report = n.Own
+		p.inboundAge, p.noticeAt = n.LinkAge, c.health.clock.Now
 	}
 	if peer == c.leader {
 		c.health.finding = n.Finding
@@ -89,7 +96,7 @@ func (c *Core) ObserveNotice(peer uint64, n health.Notice) {
 func (c *Core) NoticeFor(peer uint64) health.Notice {
 	n := health.Notice{Own: c.health.own}
 	if p := c.health.peers[peer]; p != nil {
-		n.Finding = p.finding
+		n.Finding, n.LinkAge = p.finding, p.outboundAge
 	}
 	return n
 }
@@ -171,12 +178,15 @@ func (c *Core) tickHealth(now time.Duration) {
 	c.measureCommits()
 }
 
-// trackPeers gives each other voter a peerHealth, and drops those of nodes that have left.
+// trackPeers gives each other voter a peerHealth, drops those of nodes that have left, and lets
+// the word of a silent peer on its link expire.
 func (c *Core) trackPeers() {
 	peers := c.health.peers
-	for id := range peers {
+	for id, p := range peers {
 		if !c.group.Has(id) {
 			delete(peers, id)
+		} else if c.health.clock.Now-p.noticeAt > c.cfg.StallTimeout {
+			p.inboundAge = 0
 		}
 	}
 	for _, voters := range [][]uint64{c.group.Voters, c.group.Outgoing} {
@@ -202,18 +212,18 @@ func (c *Core) measureOwnWork() (ages health.Ages) {
 	return ages
 }
 
-// ownLinkAge returns for how long this node's own link has been stuck. That is so if bytes reach
-// too few peers for a quorum. A single peer that gets none has a stuck link itself.
+// ownLinkAge returns for how long this node's own link has been stuck. That is so if bytes pass
+// between it and too few peers for a quorum. A single peer without them has a stuck link itself.
 func (c *Core) ownLinkAge() (age time.Duration) {
 	stuck := 0
 	for _, p := range c.health.peers {
-		if p.linkAge > c.cfg.StallTimeout {
-			stuck, age = stuck+1, max(age, p.linkAge)
+		if p.linkAge() > c.cfg.StallTimeout {
+			stuck, age = stuck+1, max(age, p.linkAge())
 		}
 	}
 	isReached := func(id uint64) bool {
 		p := c.health.peers[id]
-		return p == nil || p.linkAge <= c.cfg.StallTimeout && (c.leadTerm == 0 || c.isAlive(id))
+		return p == nil || p.linkAge() <= c.cfg.StallTimeout && (c.leadTerm == 0 || c.isAlive(id))
 	}
 	if stuck < 2 || c.isQuorum(isReached) {
 		return 0
@@ -235,7 +245,7 @@ func (c *Core) judgePeers(isOwnLinkStuck bool) {
 		var ages health.Ages
 		ages[health.Replication] = p.lag.Observe(h.clock.Now, c.commitIndex, match)
 		if !isOwnLinkStuck {
-			ages[health.Link] = p.linkAge
+			ages[health.Link] = p.linkAge()
 		}
 		p.finding = health.Judge(ages, c.cfg.StallTimeout)
 	})

@@ -155,6 +155,19 @@ func TestAStuckLinkIsBlamedOnTheRightEnd(t *testing.T) {
 	n.expectStall(2, 3, 0)
 }
 
+func TestAPrimaryThatNoForwardedRequestReachesGivesWay(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.pass(1)
+	n.nodes[2].core.ObserveLink(1, 2*StallTimeout)
+	n.pass(3)
+	n.expectStall(1, 2, health.Link)
+	n.nodes[3].core.ObserveLink(1, 2*StallTimeout)
+	n.pass(3)
+	fixture.Equal(t, n.leader(), 2, "the primary")
+	n.expectStall(2, 1, health.Link)
+	n.expectStall(2, 2, 0)
+}
+
 // A node of release 0.4.0 sends no notices.
 func TestABackupThatStoresNothingLags(t *testing.T) {
 	n := nodesAfterFirstWrite(t, 3, nil)

@@ -95,9 +95,9 @@ func TestProbationDoublesForTheSamePart(t *testing.T) {
 func TestNoticeVector(t *testing.T) {
 	n := Notice{
 		Own:     Report{Stall: Stall{Disk, 7 * time.Second}, Standby: true, Probation: true},
-		Finding: Stall{Replication, 258 * time.Millisecond},
+		Finding: Stall{Replication, 258 * time.Millisecond}, LinkAge: 9 * time.Millisecond,
 	}
-	fixture.Equal(t, hex.EncodeToString(n.Marshal()), "0302581b00000702010000")
+	fixture.Equal(t, hex.EncodeToString(n.Marshal()), "0302581b0000070201000009000000")
 	got, ok := ParseNotice(append(n.Marshal(), "of a newer release"...))
 	fixture.Equal(t, got, n)
 	fixture.Equal(t, ok, true)

@@ -13,13 +13,17 @@ type Notice struct {
 	// Finding is what the sender, if it is the primary, finds wrong with the receiver. A backup
 	// cannot see entries that do not reach it.
 	Finding Stall
+	// LinkAge is the time for which the receiver has got none of the sender's bytes.
+	LinkAge time.Duration
 }
 
-// An encoded notice has a byte of flags and two stalls. Each stall is its part and its age in
-// milliseconds, as u32 little endian. Newer releases may add flags, parts and bytes.
+// An encoded notice has a byte of flags, two stalls, and the age of the link. A stall is its part
+// and its age. An age is milliseconds, as u32 little endian. Newer releases may add flags, parts
+// and bytes.
 const (
-	stallSize  = 5
-	noticeSize = 1 + 2*stallSize
+	ageSize    = 4
+	stallSize  = 1 + ageSize
+	noticeSize = 1 + 2*stallSize + ageSize
 
 	flagStandby   = 1
 	flagProbation = 2
@@ -34,12 +38,14 @@ func (n Notice) Marshal() []byte {
 	if n.Own.Probation {
 		b[0] |= flagProbation
 	}
-	return appendStall(appendStall(b, n.Own.Stall), n.Finding)
+	for _, s := range []Stall{n.Own.Stall, n.Finding} {
+		b = appendAge(append(b, byte(s.Part)), s.Age)
+	}
+	return appendAge(b, n.LinkAge)
 }
 
-func appendStall(b []byte, s Stall) []byte {
-	millis := min(s.Age.Milliseconds(), math.MaxUint32)
-	return binary.LittleEndian.AppendUint32(append(b, byte(s.Part)), uint32(millis))
+func appendAge(b []byte, age time.Duration) []byte {
+	return binary.LittleEndian.AppendUint32(b, uint32(min(age.Milliseconds(), math.MaxUint32)))
 }
 
 // ParseNotice decodes a notice. ok is false if there is none, as from a node of release 0.4.0.
@@ -51,7 +57,7 @@ func ParseNotice(b []byte) (n Notice, ok bool) {
 		Stall: parseStall(b[1:]), Standby: b[0]&flagStandby != 0,
 		Probation: b[0]&flagProbation != 0,
 	}
-	n.Finding = parseStall(b[1+stallSize:])
+	n.Finding, n.LinkAge = parseStall(b[1+stallSize:]), parseAge(b[1+2*stallSize:])
 	return n, true
 }
 
@@ -59,5 +65,9 @@ func parseStall(b []byte) Stall {
 	if b[0] == 0 {
 		return Stall{}
 	}
-	return Stall{Part(b[0]), time.Duration(binary.LittleEndian.Uint32(b[1:])) * time.Millisecond}
+	return Stall{Part(b[0]), parseAge(b[1:])}
+}
+
+func parseAge(b []byte) time.Duration {
+	return time.Duration(binary.LittleEndian.Uint32(b)) * time.Millisecond
 }
