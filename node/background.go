@@ -18,13 +18,14 @@ import (
 // snapshotPollInterval is how often the node checks whether to request or copy a snapshot.
 const snapshotPollInterval = time.Second
 
-// startBackgroundJobs starts the configured periodic jobs: requests for snapshots, their copies
-// on a backup, pruning and scrubbing of files, and pruning of pending nodes.
+// startBackgroundJobs starts what the operator has chosen: standby, requests for snapshots, their
+// copies on a backup, pruning and scrubbing of files, and pruning of pending nodes.
 func (n *Node) startBackgroundJobs() {
 	c, r := n.opts.Config, n.currentReplica()
 	every := func(interval time.Duration, f func(context.Context)) {
 		n.goBackground(func(ctx context.Context) { retry.Every(ctx, interval, f) })
 	}
+	n.goBackground(n.restoreStandby)
 	s := snapshots.Scheduler{
 		Ledger: r, Files: &snapshots.Files{Dir: n.opts.snapshotDirs()[0]},
 		Submit: func(tx *kv.Tx) (ledger.TxID, error) {

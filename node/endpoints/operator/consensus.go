@@ -18,6 +18,9 @@ func (h *handlers) consensusEndpoints() []frontend.Endpoint {
 		getEndpoint("/backup", never, noTx, h.getBackup),
 		getEndpoint("/config", never, noTx, h.getConfig),
 		getEndpoint("/consensus", never, noTx, h.getConsensus),
+		// Beyond CCF.
+		getEndpoint("/health", never, noTx, h.getHealth),
+		{Verb: http.MethodPost, Path: "/health:probe", Mode: noTx, Forwarding: never, Handler: h.runProbe},
 		// Beyond CCF. Only the primary knows the progress of the others.
 		{
 			Verb: http.MethodGet, Path: "/network/lag", Mode: frontend.ReadOnly,
@@ -214,7 +217,7 @@ func (h *handlers) retirementPhase(c *frontend.Context) string {
 	return "Ordered"
 }
 
-// nodeLag says how much one node has yet to copy of the committed ledger. The values are null for a
+// nodeLag says how much one node has yet to copy of the primary's ledger. The values are null for a
 // node that the primary has not heard from.
 type nodeLag struct {
 	Behind       *ledger.Seqno     `json:"behind"`
@@ -226,6 +229,7 @@ type nodeLag struct {
 	Stopped      bool              `json:"stopped,omitempty"`
 	Unreachable  bool              `json:"unreachable,omitempty"`
 	WaitsBecause string            `json:"waits_because,omitempty"`
+	reportView
 }
 
 func (h *handlers) getLag(c *frontend.Context) error {
@@ -233,12 +237,10 @@ func (h *handlers) getLag(c *frontend.Context) error {
 	if l == nil {
 		return notFound("No configured consensus")
 	}
-	target, s := l.Committed().Seqno, h.Node.Standing()
-	if last := l.Last().Seqno; !slices.ContainsFunc(s.Peers, func(p membership.PeerProgress) bool {
-		return p.NodeID == h.Node.ID()
-	}) {
-		s.Peers = append(s.Peers, membership.PeerProgress{NodeID: h.Node.ID(), Seqno: last})
-	}
+	committed, last := l.Committed().Seqno, l.Last().Seqno
+	s, own := h.Node.Standing(), h.Node.Health()
+	self := membership.PeerProgress{NodeID: h.Node.ID(), Seqno: last, Report: own.Report}
+	s.Peers = slices.Concat([]membership.PeerProgress{self}, s.Peers) // Peer finds the first
 	nodes := []nodeLag{}
 	err := eachNode(c, func(id string, row *tables.NodeInfo) {
 		if row.RetiredCommitted {
@@ -246,15 +248,19 @@ func (h *handlers) getLag(c *frontend.Context) error {
 		}
 		one := nodeLag{NodeID: id, Operator: row.Operator, Status: row.Status}
 		if p, ok := s.Peer(id); ok {
-			behind, ms := target-min(target, p.Seqno), p.Silent.Milliseconds()
+			behind, ms := last-min(last, p.Seqno), p.Silent.Milliseconds()
 			one.Behind, one.Seqno, one.LastReceived = &behind, &p.Seqno, &ms
 			one.Stopped, one.WaitsBecause = p.Stopped, p.IneligibleReason
-			one.Unreachable = p.Unreachable
+			one.Unreachable, one.reportView = p.Unreachable, viewReport(p.Report)
 		}
 		nodes = append(nodes, one)
 	})
 	if err != nil {
 		return err
 	}
-	return c.JSON(map[string]any{"committed": target, "nodes": nodes})
+	return c.JSON(map[string]any{
+		"appended": last, "committed": committed, "nodes": nodes, "primary_id": h.Node.ID(),
+		"commit_wait_ms":    own.CommitWait.Milliseconds(),
+		"commit_timeout_ms": own.CommitTimeout.Milliseconds(),
+	})
 }

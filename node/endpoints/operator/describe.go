@@ -89,11 +89,16 @@ var (
 		"retirement_phase?": oneOf("Ordered", "Signed", "Completed", "RetiredCommitted"),
 		"ticking":           flag,
 	})})
-	lagSchema = object(schemaMembers{"committed": count, "nodes": list(object(schemaMembers{
-		"behind": orNull(count), "last_received_ms": orNull(count), "node_id": hash,
-		"seqno": orNull(count), "status": oneOf("Pending", "Trusted", "Retired"),
-		"operator?": hash, "stopped?": flag, "unreachable?": flag, "waits_because?": text,
-	}))})
+	lagSchema = object(schemaMembers{
+		"appended": count, "committed": count, "primary_id": hash,
+		"commit_wait_ms": count, "commit_timeout_ms": count,
+		"nodes": list(object(schemaMembers{
+			"behind": orNull(count), "last_received_ms": orNull(count), "node_id": hash,
+			"seqno": orNull(count), "status": oneOf("Pending", "Trusted", "Retired"),
+			"operator?": hash, "stopped?": flag, "unreachable?": flag, "waits_because?": text,
+			"probation?": flag, "stalled?": stallSchema, "standby?": flag,
+		})),
+	})
 	sessionsSchema = object(schemaMembers{"active": count, "peak": count,
 		"interfaces": mapOf(object(schemaMembers{
 			"active": count, "peak": count, "soft_cap": count, "hard_cap": count,
@@ -242,6 +247,12 @@ var docsByRoute = map[string]frontend.Doc{
 	"HEAD /primary":  {Also: []frontend.AnswerDoc{{Status: http.StatusPermanentRedirect, Description: "The primary is where location says"}}},
 	"GET /config":    responseDoc(mapOf(addressSchema)),
 	"GET /consensus": responseDoc(consensusSchema),
+
+	"GET /health":            responseDoc(selfReportSchema),
+	"POST /health:probe":     responseDoc(probeSchema),
+	"POST /primary:handover": responseDoc(handOverSchema),
+	"PUT /standby":           responseDoc(standbySchema),
+	"DELETE /standby":        responseDoc(standbySchema),
 
 	"GET /service/anchors": responseDoc(object(schemaMembers{
 		"groups": list(cosignedSchema), "mldsa_key?": text,

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"time"
 
+	"concordat/consensus/health"
 	"concordat/governance/certs"
 	"concordat/governance/tables"
 	"concordat/ledger"
@@ -89,6 +90,20 @@ type Node interface {
 	ObserveBackup(ctx context.Context, snapshot ledger.Seqno) error
 	// Group returns the voters; it is only called once the node has a ledger.
 	Group() membership.Group
+	// Health takes no lock.
+	Health() Health
+	// ProbeDisk writes a small file to the disk of health.Disk or health.Flush, and syncs it.
+	ProbeDisk(health.Part) error
+	// ProbeLink sends a large message to another node, and waits for the response.
+	ProbeLink(ctx context.Context, id string) error
+	// OperatorID returns the id of the certificate of this node's operator, "" for none.
+	OperatorID() string
+	// HandOver makes another node the primary. It needs a ledger.
+	HandOver(ctx context.Context) error
+	// SetStandby says whether the node is kept from leading. It needs a ledger.
+	SetStandby(bool)
+	// SaveStandby records that for the node's next start.
+	SaveStandby(bool) error
 }
 
 // Config has what the endpoints need.
@@ -117,14 +132,17 @@ type Config struct {
 
 type handlers struct {
 	Config
-	roster *membership.Roster
+	roster  *membership.Roster
+	probes  probes
+	standby standbyWriter
 }
 
 // Endpoints returns those below /node.
 func Endpoints(cfg Config) []frontend.Endpoint {
-	h := &handlers{cfg, &membership.Roster{}}
+	h := &handlers{Config: cfg, roster: &membership.Roster{}}
 	list := append(h.networkEndpoints(), h.selfEndpoints()...)
 	list = append(list, h.consensusEndpoints()...)
+	list = append(list, h.leadEndpoints()...)
 	list = append(list, h.serviceEndpoints()...)
 	list = append(list, h.fileEndpoints()...)
 	return attachDocs(append(list, h.internalEndpoints()...))

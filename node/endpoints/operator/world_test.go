@@ -92,6 +92,7 @@ type fakeNode struct {
 	disks     capacity.Status
 	healing   *election.Ballot
 	copying   []string
+	fakeHealth
 }
 
 func (p *fakeNode) ID() string                           { return p.id }
