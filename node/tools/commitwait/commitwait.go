@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"concordat/consensus/health"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
@@ -23,7 +24,7 @@ const (
 	// heardWithin is how lately the primary must have heard of a node that counts as running.
 	heardWithin = 3 * time.Second
 	// transferTimeout bounds the time in which the nodes run and the commit point stands still.
-	// From outside, a large entry on a thin link looks the same as disks that are stuck.
+	// Nodes up to 0.4.0 do not tell a large entry on a thin link from disks that are stuck.
 	transferTimeout = 10 * time.Minute
 )
 
@@ -85,10 +86,17 @@ type nodeLag struct {
 	Seqno        ledger.Seqno
 	SilentMillis *int64 `json:"last_received_ms"` // nil if the primary never heard of the node
 	Stopped      bool
+	Stalled      struct {
+		Part     string
+		Disables bool
+	}
 }
 
+// isRunning counts a node that only lacks entries, since it may be catching up.
 func (n *nodeLag) isRunning() bool {
-	return !n.Stopped && n.SilentMillis != nil && *n.SilentMillis < heardWithin.Milliseconds()
+	isStuck := n.Stalled.Disables && n.Stalled.Part != health.Replication.String()
+	return !n.Stopped && !isStuck && n.SilentMillis != nil &&
+		*n.SilentMillis < heardWithin.Milliseconds()
 }
 
 // replication follows the way of one transaction to the nodes.

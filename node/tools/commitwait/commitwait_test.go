@@ -36,6 +36,8 @@ const (
 	lacks  = `{"status":"Trusted","seqno":9,"last_received_ms":400}`
 	silent = `{"status":"Trusted","seqno":9,"last_received_ms":3000}`
 	gone   = `{"status":"Trusted","seqno":9,"last_received_ms":0,"stopped":true}`
+	frozen = `{"status":"Trusted","last_received_ms":0,"stalled":{"part":"disk","disables":true}}`
+	behind = `{"status":"Trusted","last_received_ms":0,"stalled":{"part":"replication","disables":true}}`
 	joiner = `{"status":"Pending","seqno":9,"last_received_ms":0}`
 )
 
@@ -62,7 +64,9 @@ func TestWaitGoesOnWhileTheServiceMakesProgress(t *testing.T) {
 		"one node":          {standing(lacks), time.Hour, Timeout, ""},
 		"later commits":     {moving(10_000), time.Hour, Timeout, ""},
 		"no answer":         {func() string { return "" }, time.Hour, Timeout, ""},
-		"disks that are stuck": {
+		"frozen disks":      {standing(has, frozen, frozen), time.Hour, Timeout, ""},
+		"one catches up":    {standing(has, behind, frozen), 5 * time.Minute, 0, "to 1 of the 3"},
+		"stuck disks of older nodes": {
 			standing(has, lacks, lacks), time.Hour, transferTimeout - probeInterval + Timeout,
 			"on its way",
 		},

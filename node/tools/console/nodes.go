@@ -35,6 +35,9 @@ type nodeStatus struct {
 	SilentMillis *int64  `json:"silentMillis"`
 	Lag          *uint64 `json:"lag"`
 	WaitsBecause string  `json:"waitsBecause"`
+	// Stuck is the part that does not keep up. Standby is set if the node is not to lead.
+	Stuck   string `json:"stuck"`
+	Standby bool   `json:"standby"`
 
 	Operator *participant `json:"operator"`
 	Platform string       `json:"platform"`
@@ -95,7 +98,8 @@ func certExpiry(pem string) *time.Time {
 }
 
 // describeNodes returns all that is known about the nodes of a service that has a primary.
-func (c *Console) describeNodes(ctx context.Context, f *health.Facts) ([]*nodeStatus, error) {
+func (c *Console) describeNodes(ctx context.Context, f *health.Facts,
+	s *health.Summary) ([]*nodeStatus, error) {
 	l, err := c.listNodes(ctx)
 	if err != nil {
 		return nil, err
@@ -116,6 +120,12 @@ func (c *Console) describeNodes(ctx context.Context, f *health.Facts) ([]*nodeSt
 			p := &progress[i]
 			n.Alive, n.SilentMillis = new(p.IsAlive()), p.SilentMillis
 			n.Lag, n.WaitsBecause = p.Behind, p.WaitsBecause
+		}
+		n.Standby = slices.Contains(s.Standby, n.ID)
+		for _, found := range s.Stuck {
+			if found.NodeID == n.ID {
+				n.Stuck = found.Part
+			}
 		}
 	}
 	c.addSelfReports(ctx, l.Nodes)
@@ -192,7 +202,7 @@ func (o *nodeOrigins) describe(n *nodeStatus) {
 	}
 }
 
-// addSelfReports asks the trusted nodes that run for their versions and disks. Others are not
+// addSelfReports asks the trusted nodes that work for their versions and disks. Others are not
 // asked: anybody who asks to join chooses an address. The primary also knows the disks of nodes
 // that cannot be reached from here.
 func (c *Console) addSelfReports(ctx context.Context, nodes []*nodeStatus) {
@@ -201,7 +211,7 @@ func (c *Console) addSelfReports(ctx context.Context, nodes []*nodeStatus) {
 	var fetches sync.WaitGroup
 	disks := make([]map[string]capacity.Report, len(nodes))
 	for i, n := range nodes {
-		if n.isTrusted() && (n.Alive == nil || *n.Alive) {
+		if n.isTrusted() && (n.Alive == nil || *n.Alive) && n.Stuck == "" {
 			fetches.Go(func() { disks[i] = c.fetchSelfReport(ctx, n) })
 		}
 	}

@@ -52,8 +52,9 @@ func (c *Console) fetchVerdict(ctx context.Context) (*verdict, error) {
 	v.State, v.Reason = classify(f, v.Summary)
 	// With --expired the client trusts a certificate that the verdict does not.
 	if !slices.Contains([]string{"unreachable", "waiting", "noQuorum", "failing"}, v.State) &&
-		f.Network != nil && (f.Unverified == nil || c.AllowExpired) {
-		err := c.recordSighting(ctx, f, v.Summary.Counts)
+		f.Network != nil && (f.Unverified == nil || c.AllowExpired) &&
+		(v.State != "stuck" || v.Summary.Counts != nil) {
+		err := c.recordSighting(ctx, f, v.Summary)
 		v.Current = err == nil
 		if err != nil && v.State == "healthy" { // the disks are not known
 			v.State, v.Reason = "failing", explainOutage(err).Error()
@@ -122,6 +123,8 @@ func classify(f *health.Facts, s *health.Summary) (state, reason string) {
 		return "recovering", ""
 	case f.Unverified != nil:
 		return "untrusted", f.Unverified.Error()
+	case len(s.Stuck) > 0: // too few working nodes are no reason for a recovery
+		return "stuck", ""
 	case n.Primary == "" || s.Counts != nil && s.Counts.Alive < s.Counts.Quorum():
 		return "noQuorum", ""
 	case n.Status == tables.ServiceOpening:
@@ -138,13 +141,14 @@ func classify(f *health.Facts, s *health.Summary) (state, reason string) {
 
 // recordSighting keeps what the service says about its nodes.
 func (c *Console) recordSighting(ctx context.Context, f *health.Facts,
-	counts *health.Counts) error {
+	summary *health.Summary) error {
 	ctx, timer := silence.WithTimeout(ctx, verdictTimeout)
 	defer timer.Stop()
-	nodes, err := c.describeNodes(ctx, f)
+	nodes, err := c.describeNodes(ctx, f, summary)
 	if err != nil {
 		return err
 	}
+	counts := summary.Counts
 	s := &sighting{
 		At: time.Now(), Counts: counts, Nodes: nodes, Expires: certExpiry(f.Network.Cert),
 	}

@@ -25,9 +25,13 @@ func TestClassify(t *testing.T) {
 	alive := health.Progress{Status: tables.NodeTrusted, SilentMillis: new(int64(5))}
 	silent := health.Progress{Status: tables.NodeTrusted}
 	for want, change := range map[string]func(*health.Facts){
-		"healthy":     func(*health.Facts) {},
-		"attention":   func(f *health.Facts) { f.Progress[0] = silent },
-		"noQuorum":    func(f *health.Facts) { f.Progress[0], f.Progress[1] = silent, silent },
+		"healthy":   func(*health.Facts) {},
+		"attention": func(f *health.Facts) { f.Progress[0] = silent },
+		"noQuorum":  func(f *health.Facts) { f.Progress[0], f.Progress[1] = silent, silent },
+		"stuck": func(f *health.Facts) {
+			stall := &health.Stall{Part: "disk", Disables: true}
+			f.Progress[0].Stalled, f.Progress[1].Stalled = stall, stall
+		},
 		"opening":     func(f *health.Facts) { f.Network.Status = tables.ServiceOpening },
 		"recovering":  func(f *health.Facts) { f.Network.Status = tables.ServiceWaiting },
 		"untrusted":   func(f *health.Facts) { f.Unverified = errors.New("unknown authority") },

@@ -31,6 +31,8 @@ type Target struct {
 	ServiceCert []byte // PEM of the service's certificate, or of its authority's
 	MemberID    string // "" for none
 	Memory      string // folder of the member's follower, "" for none
+	// Probe gives each node real work.
+	Probe bool
 }
 
 // Facts are what Observe found.
@@ -47,6 +49,12 @@ type Facts struct {
 	Seats []Seat
 	// Fault is the first failure to learn something.
 	Fault error
+	// IsPrimarySilent is set if that was the first request that needs the primary.
+	IsPrimarySilent bool
+
+	SelfReports []SelfReport // of the nodes that showed a trusted certificate
+	Commits     Commits
+	Work        []Work // with Target.Probe
 
 	Approvals   *Approvals // of a service that is being recovered
 	Progress    []Progress
@@ -105,15 +113,17 @@ type Progress struct {
 	SilentMillis *int64 `json:"last_received_ms"`
 	// Stopped is set if the node said that it has stopped.
 	Stopped bool
-	// Behind is how many committed transactions the node lacks.
+	// Behind is how many of the primary's transactions the node lacks.
 	Behind *uint64
 	// WaitsBecause is why the rule for replacements gives a pending node no seat.
 	WaitsBecause string `json:"waits_because"`
 	// Unreachable is set if that reason is a failed dial.
 	Unreachable bool
+	Report
 }
 
-// IsAlive reports whether the primary has heard of the node lately, and not that it stops.
+// IsAlive reports whether the primary has heard of the node lately, and not that it stops. Such a
+// node may still be stuck.
 func (p *Progress) IsAlive() bool {
 	return !p.Stopped && p.SilentMillis != nil && *p.SilentMillis < SilenceTimeout.Milliseconds()
 }
@@ -124,52 +134,118 @@ func (p *Progress) IsAlive() bool {
 const (
 	probeTimeout   = 3 * time.Second
 	requestTimeout = 10 * time.Second
+	// lagTimeout is for the first request that needs the primary.
+	lagTimeout = 5 * time.Second
+	// graceTimeout is the whole time for what cannot change the verdict: the other addresses once a
+	// working node has answered, and the details once a node is known to be stuck.
+	graceTimeout = 3 * time.Second
 )
+
+// source is one address, and what it has said.
+type source struct {
+	*Facts
+	url    string
+	client *client.Client
+}
 
 // Observe collects the facts. It fails only if the target is malformed.
 func Observe(ctx context.Context, t Target) (*Facts, error) {
-	var found []*Facts
-	var clients []*client.Client
+	var sources []source
 	for _, url := range t.URLs {
 		c, err := client.New(client.Options{URL: url, ServiceCert: t.ServiceCert})
 		if err != nil {
 			return nil, err
 		}
 		defer c.Close()
-		found, clients = append(found, &Facts{Target: t}), append(clients, c)
+		sources = append(sources, source{&Facts{Target: t}, url, c})
 	}
-	if len(found) == 0 {
+	if len(sources) == 0 {
 		return nil, errors.New("the service has no address: name one with --url")
 	}
-	var probes sync.WaitGroup
-	for i, f := range found {
-		probes.Go(func() {
-			ctx, timer := silence.WithTimeout(ctx, probeTimeout)
-			defer timer.Stop()
-			f.probe(ctx, clients[i], t.URLs[i])
-			f.probeBoot(ctx, t.URLs[i])
-		})
-	}
-	probes.Wait()
-	f := slices.MaxFunc(found, func(a, b *Facts) int { return cmp.Compare(a.rank(), b.rank()) })
-	for _, other := range found {
-		if other != f {
+	probeSources(ctx, sources)
+	best := slices.MaxFunc(sources, func(a, b source) int { return cmp.Compare(a.rank(), b.rank()) })
+	f := best.Facts
+	for _, other := range sources {
+		if other.Facts != f {
 			f.Seats = append(f.Seats, other.Seats...)
+			f.SelfReports = append(f.SelfReports, other.SelfReports...)
 		}
 	}
 	if f.Network != nil && f.Unverified == nil {
-		ctx, timer := silence.WithTimeout(ctx, requestTimeout)
-		defer timer.Stop()
-		f.Fault = f.fetchDetails(ctx, clients[slices.Index(found, f)])
+		f.Fault = best.fetchVerified(ctx)
 	}
 	f.readFollower()
 	return f, nil
+}
+
+// probeSources asks all addresses at once.
+func probeSources(ctx context.Context, sources []source) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var probes sync.WaitGroup
+	for _, s := range sources {
+		probes.Go(func() {
+			ctx, timer := silence.WithTimeout(ctx, probeTimeout)
+			defer timer.Stop()
+			s.probe(ctx, s.client, s.url)
+			s.probeBoot(ctx, s.url)
+			if s.isServing() && !s.hasDisabledNode() {
+				time.AfterFunc(graceTimeout, cancel)
+			}
+		})
+	}
+	probes.Wait()
+}
+
+// fetchVerified asks a node with a trusted certificate for all that it knows.
+func (s source) fetchVerified(ctx context.Context) error {
+	var work []Work
+	var workErr error
+	var probes sync.WaitGroup
+	if s.Probe && s.Network.Status == tables.ServiceOpen {
+		c := s.connectAnew()
+		defer c.Close()
+		probes.Go(func() { work, workErr = probeNodes(ctx, c) })
+	}
+	err := s.fetchDetails(ctx, s.client)
+	if err != nil && len(s.Organisations) == 0 {
+		s.fetchOwners(ctx)
+	}
+	probes.Wait()
+	s.Work = work
+	return cmp.Or(err, workErr)
+}
+
+// connectAnew returns a client whose reads the node serves itself. On a connection that has needed
+// the primary once, a backup forwards them.
+func (s source) connectAnew() *client.Client {
+	c, _ := client.New(client.Options{URL: s.url, ServiceCert: s.ServiceCert}) // as in Observe
+	return c
+}
+
+// fetchOwners learns without the primary whose nodes there are. If it fails, they go by their ids.
+func (s source) fetchOwners(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, graceTimeout)
+	defer cancel()
+	c := s.connectAnew()
+	defer c.Close()
+	s.Nodes, _ = c.Machines(ctx)
+	members, _ := c.Members(ctx)
+	s.Organisations = roster.FromLists(members, s.Nodes)
+}
+
+// hasDisabledNode reports whether a node has said that it cannot work, or the primary has.
+func (f *Facts) hasDisabledNode() bool {
+	return slices.ContainsFunc(f.SelfReports, func(r SelfReport) bool { return r.IsDisabled() }) ||
+		slices.ContainsFunc(f.Progress, func(p Progress) bool { return p.IsDisabled() })
 }
 
 // rank orders what nodes say by its worth. A node that is left over from before a recovery has a
 // trusted certificate but no primary, and knows less than the successor.
 func (f *Facts) rank() int {
 	switch n := f.Network; {
+	case n != nil && n.Primary != "" && f.Unverified == nil && !f.hasDisabledNode():
+		return 5
 	case n != nil && n.Primary != "" && f.Unverified == nil:
 		return 4
 	case n != nil && f.isRecovering():
@@ -187,9 +263,12 @@ func (f *Facts) isRecovering() bool {
 		f.Network.Status == tables.ServiceWaiting)
 }
 
-// probe asks one node about its service.
+// probe asks one node about itself, which needs nothing that may be stuck, and about its service.
 func (f *Facts) probe(ctx context.Context, c *client.Client, url string) {
 	get, network := c.GetJSON, new(Network)
+	if self := (SelfReport{}); get(ctx, "/node/health", &self) == nil { // older nodes lack it
+		f.SelfReports = []SelfReport{self}
+	}
 	f.Fault = get(ctx, "/node/network", network)
 	if bad, ok := errors.AsType[*tls.CertificateVerificationError](f.Fault); ok {
 		get = func(ctx context.Context, path string, v any) error {
@@ -226,18 +305,39 @@ func (f *Facts) probeBoot(ctx context.Context, url string) {
 	}
 }
 
-// fetchDetails asks a verified node for the rest.
-func (f *Facts) fetchDetails(ctx context.Context, c *client.Client) (err error) {
-	var lag struct{ Nodes []Progress }
+// fetchLag asks the primary how the nodes are doing.
+func (f *Facts) fetchLag(ctx context.Context, c *client.Client) error {
+	ctx, timer := silence.WithTimeout(ctx, lagTimeout)
+	defer timer.Stop()
+	var lag struct {
+		Commits
+		Nodes []Progress
+	}
 	if err := c.GetJSON(ctx, "/node/network/lag", &lag); err != nil {
+		f.IsPrimarySilent = !client.NotThere(err)
 		return err
 	}
-	f.Unreachable = findUnreachable(lag.Nodes)
+	f.Progress, f.Commits, f.Unreachable = lag.Nodes, lag.Commits, findUnreachable(lag.Nodes)
+	return nil
+}
+
+// fetchDetails asks a verified node for the rest.
+func (f *Facts) fetchDetails(ctx context.Context, c *client.Client) (err error) {
+	if err := f.fetchLag(ctx, c); err != nil {
+		return err
+	}
+	ctx, timer := silence.WithTimeout(ctx, requestTimeout)
+	defer timer.Stop()
+	if len(f.listStalls()) > 0 || f.Commits.areLate() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, graceTimeout)
+		defer cancel()
+	}
 	err = c.GetJSON(ctx, "/node/network/vacant_seats", &f.Seating)
 	if err != nil && !client.NotThere(err) {
 		return err
 	}
-	f.Progress, f.VacantSeats = lag.Nodes, len(f.Seating.Seats)
+	f.VacantSeats = len(f.Seating.Seats)
 	if f.Nodes, err = c.Machines(ctx); err != nil {
 		return err
 	}
@@ -247,20 +347,28 @@ func (f *Facts) fetchDetails(ctx context.Context, c *client.Client) (err error) 
 	if err := f.fetchExpiring(ctx, c); err != nil {
 		return err
 	}
-	if err := f.fetchStorage(ctx, c); err != nil {
-		return err
-	}
-	if err := f.fetchTime(ctx, c); err != nil {
+	f.fetchRuleOperators(ctx, c)
+	f.fetchUpgrade(ctx, c)
+	if err := f.fetchSurveys(ctx, c); err != nil {
 		return err
 	}
 	ready, err := c.Do(ctx, http.MethodGet, "/node/ready/app", nil, nil)
 	if err != nil {
 		return err
 	}
-	f.fetchRuleOperators(ctx, c)
-	f.Readiness, _ = fetchReadiness(ctx, c, readinessPath) // without it the summary says unknown
-	f.fetchUpgrade(ctx, c)
 	return ready.Err()
+}
+
+// fetchSurveys makes the requests for which a node asks all others. Each may wait for a silent one,
+// so they run at once.
+func (f *Facts) fetchSurveys(ctx context.Context, c *client.Client) error {
+	var storageErr, timeErr error
+	var surveys sync.WaitGroup
+	surveys.Go(func() { storageErr = f.fetchStorage(ctx, c) })
+	surveys.Go(func() { timeErr = f.fetchTime(ctx, c) })
+	f.Readiness, _ = fetchReadiness(ctx, c, readinessPath) // without it the summary says unknown
+	surveys.Wait()
+	return cmp.Or(storageErr, timeErr)
 }
 
 // fetchDuties finds the organisations, the member, and the proposals on which it has not voted.

@@ -46,6 +46,9 @@ type Summary struct {
 	Fingerprint   string               `json:"service_fingerprint,omitempty"` // only if verified
 	Counts        *Counts              `json:"counts,omitempty"`
 	Unvoted       []string             `json:"proposals_to_vote_on,omitempty"`
+	// Stuck has the nodes that do not keep up, and Standby the ids of those that are not to lead.
+	Stuck   []Finding `json:"stuck,omitempty"`
+	Standby []string  `json:"standby,omitempty"`
 
 	Service      string `json:"service"`
 	Nodes        string `json:"nodes,omitempty"`
@@ -80,7 +83,8 @@ type Summary struct {
 // Counts are the numbers of a service's nodes.
 type Counts struct {
 	Trusted int `json:"trusted"`
-	Alive   int `json:"alive"`
+	// Alive nodes are heard, and keep up.
+	Alive int `json:"alive"`
 	// FailuresLeft is how many more nodes may stop while the service goes on.
 	FailuresLeft int `json:"failures_left"`
 	Pending      int `json:"pending"`
@@ -96,7 +100,8 @@ func Summarize(f *Facts, now time.Time) *Summary {
 	if f.Network != nil {
 		s.ServiceStatus = f.Network.Status
 	}
-	s.Service = describeService(f)
+	stuck := s.judgeProgress(f)
+	s.Service = describeService(f, stuck)
 	if !s.Verified || s.ServiceStatus != tables.ServiceOpen || f.Fault != nil {
 		s.report(NotReady, "the service is not known to be open and working")
 	}
@@ -153,13 +158,15 @@ func shortIDs(ids []string) string {
 	return strings.Join(short, " ")
 }
 
-func describeService(f *Facts) string {
+// describeService returns "open" if the worst problem, or none, is all that there is to add. stuck
+// explains a failed request better than its error does.
+func describeService(f *Facts, stuck string) string {
 	var text string
 	switch n := f.Network; {
 	case n == nil && f.Waiting == "":
-		return "down: " + quote(f.Fault)
+		return joinParts("down: "+quote(f.Fault), stuck)
 	case n == nil:
-		return "(unverified) down: " + quote(f.Waiting)
+		return joinParts("(unverified) down: "+quote(f.Waiting), stuck)
 	case n.Status == tables.ServiceRecovering:
 		text = "being recovered: " + describeApprovals(f.Approvals)
 	case n.Status == tables.ServiceWaiting:
@@ -172,15 +179,18 @@ func describeService(f *Facts) string {
 		text = "open, under a certificate that you do not trust: " + quote(f.Unverified)
 	case n.Primary == "":
 		text = "down: its nodes have no primary"
-	case f.Fault != nil:
+	case f.IsPrimarySilent:
+		text = "open, but a request failed at the primary, node " + shortIDs([]string{n.Primary}) +
+			": " + quote(f.Fault)
+	case f.Fault != nil && stuck == "":
 		text = "open, but a request failed: " + quote(f.Fault)
 	default:
-		text = "open"
+		return "open"
 	}
 	if f.Unverified != nil {
-		return "(unverified) " + text
+		text = "(unverified) " + text
 	}
-	return text
+	return joinParts(text, stuck)
 }
 
 func describeApprovals(a *Approvals) string {
@@ -195,23 +205,29 @@ func describeApprovals(a *Approvals) string {
 
 func (s *Summary) judgeNodes(f *Facts) {
 	c := &Counts{VacantSeats: f.VacantSeats}
+	silent := 0
 	for _, p := range f.Progress {
-		alive := p.IsAlive()
 		switch {
-		case p.Status == tables.NodeTrusted && alive:
+		case p.Status == tables.NodeTrusted && f.Works(&p):
 			c.Trusted, c.Alive = c.Trusted+1, c.Alive+1
-		case p.Status == tables.NodeTrusted:
+		case p.Status == tables.NodeTrusted && p.IsAlive():
 			c.Trusted++
-		case p.Status == tables.NodePending && alive:
+		case p.Status == tables.NodeTrusted:
+			c.Trusted, silent = c.Trusted+1, silent+1
+		case p.Status == tables.NodePending && p.IsAlive():
 			c.Pending++
 		}
 	}
 	c.FailuresLeft = max(c.Alive-c.Quorum(), 0)
 	s.Counts = c
 	s.Nodes = fmt.Sprintf("%d of %d alive, %s left", c.Alive, c.Trusted, escape.Plural(c.FailuresLeft, "failure", "failures"))
-	if dead := c.Trusted - c.Alive; dead > 0 {
-		s.report(NotReady, describeSilent(f, dead))
+	if silent > 0 {
+		if s.Severity == NotReady && (len(s.Stuck) > 0 || f.Commits.areLate()) {
+			s.Nodes += "; " + describeSilent(f, silent) // the line about the service is taken
+		}
+		s.report(NotReady, describeSilent(f, silent))
 	}
+	s.noteStandby(f)
 	if c.VacantSeats > 0 {
 		vacant := escape.Plural(c.VacantSeats, "seat is", "seats are") + " vacant"
 		s.Nodes += "; " + vacant

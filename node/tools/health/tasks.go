@@ -81,7 +81,7 @@ func (s *Summary) addTask(format string, args ...any) {
 
 // listTasks changes no exit code: the service works in each of these states.
 func (s *Summary) listTasks(f *Facts) {
-	if !f.isServing() {
+	if !f.isServing() || len(f.Progress) == 0 {
 		return
 	}
 	s.listStrayNodes(f)
@@ -171,6 +171,9 @@ func (s *Summary) listOwnTask(f *Facts, o *organisation.Organisation) {
 	case !o.Active:
 		s.addTask("%s has to become active: `concordat gov activate`", o.Name)
 	case isMoving:
+	case slices.ContainsFunc(s.Stuck, func(found Finding) bool {
+		return found.Owner == o.Name && found.Part != partAddress
+	}): // its node runs, and judgeProgress has its task
 	case waiting != nil:
 		s.addTask("%s", describeWaiting(waiting))
 	case (isAwaited || isVacant || isSilent) && starting != nil:

@@ -56,6 +56,8 @@ func describeUpgrade(f *Facts) string {
 		return "its code is no longer listed: members run `concordat gov upgrade` with the code that they want"
 	case f.VacantSeats > 0 && len(u.labels) > 0 || slices.ContainsFunc(f.Progress, isDown):
 		return "a seat is down: its operator starts the new program, or the old one if that fails; restart no other node, and see `concordat upgrade plan`"
+	case len(u.labels) > 0 && f.hasDisabledNode():
+		return "a node is stuck: restart no other node until it keeps up"
 	case len(u.labels) > 0:
 		return "restart with the new program, one at a time: " + strings.Join(u.labels, ", ")
 	}

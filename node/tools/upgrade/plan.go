@@ -129,7 +129,7 @@ func hexWord(text string) string {
 // rank orders the seats; lower ranks move first.
 func (s *State) rank(n *node) int {
 	switch {
-	case n.isDead(): // or the next one that stops may leave no majority
+	case n.isDead() || n.IsDisabled(): // or the next one that stops may leave no majority
 		return 0
 	case s.hasMoved(n):
 		return 1
@@ -154,6 +154,10 @@ func (s *State) seatStep(n *node, isFirst bool) Step {
 	switch {
 	case n.isDead():
 		step.Text = fmt.Sprintf("Start the new program for %s, which is down, with the command %s", n, command)
+	case s.hasMoved(n) && n.IsDisabled():
+		step.Commands = []string{"concordat status --wait"}
+		step.Text = fmt.Sprintf("Restart no other node until %s keeps up. It is stuck (%s):", n, escape.Line(n.Stalled.Part))
+		return step
 	case s.hasMoved(n):
 		step.Done, step.Commands, step.Text = true, nil, fmt.Sprintf("The new code runs on %s.", n)
 		return step

@@ -165,6 +165,15 @@ func TestThePlanMovesDeadNodesFirstAndThePrimaryLast(t *testing.T) {
 	fixture.Contains(t, s.DescribeStepsLeft()[1], "only the new constitution")
 }
 
+func TestThePlanStopsNoNodeBeforeAStuckOneKeepsUp(t *testing.T) {
+	s := newState()
+	stuck := s.trusted[2]
+	stuck.Stalled = &health.Stall{Part: "disk", Disables: true}
+	fixture.Contains(t, s.DescribeStepsLeft()[1], "Restart c")
+	stuck.code = s.Code
+	fixture.Contains(t, s.DescribeStepsLeft()[1], "Restart no other node until c", "(disk)")
+}
+
 func TestTargetCode(t *testing.T) {
 	program := fixture.Save(t, "program", "abc")
 	const digest = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"

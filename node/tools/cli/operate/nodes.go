@@ -29,7 +29,7 @@ type Node struct {
 	// SilentMillis is the time since the primary last heard of the node, in milliseconds. It is nil
 	// if it never did.
 	SilentMillis *int64 `json:"last_received_ms"`
-	// Behind is how many committed transactions the node lacks.
+	// Behind is how many of the primary's transactions the node lacks.
 	Behind *uint64 `json:"behind"`
 	// Operator is the id of the operator who signed for the node, if one did.
 	Operator string `json:"operator,omitempty"`

@@ -24,6 +24,7 @@ type statusRunner struct {
 	service            cmdutil.ServiceFlags
 	wait               cmdutil.WaitFlags
 	memberCert, memory string
+	probe              bool
 	profile            *profile.Profile // nil if none is used
 }
 
@@ -35,11 +36,14 @@ func StatusCommand(base *cmdutil.App) *cobra.Command {
 		Short: "Show a service's health and quorum, and what waits for you",
 		Long: "Prints whether all is well, how many nodes may still fail, whether a power cut needs people, which certificates expire\n" +
 			"soon, and what waits for the member. What a node says without a trusted certificate is marked as unverified.\n\n" +
-			"Exit code 3: the service is not open, a node is silent, a seat is vacant, a file is damaged, a certificate needs\n" +
-			"renewal, a clock strays, or a job fails or is late.\n" +
+			"With --probe, each node also writes to its disks, sends a large message to the others, and confirms a read with\n" +
+			"the quorum. That finds faults while the service is idle, needs no key, and adds nothing to the ledger.\n\n" +
+			"Exit code 3: the service is not open, writes commit late, a node is silent or stuck, a seat is vacant, a file is\n" +
+			"damaged, a certificate needs renewal, a clock strays, or a job fails or is late.\n" +
 			"Exit code 4: your follower found a fork or a loss. Exit code 5: your follower lags, or does not run.",
-		Example: "  concordat status\n  concordat status --wait --timeout 1m --output json",
-		Args:    cmdutil.ExactArgs(0, "no arguments"),
+		Example: "  concordat status\n  concordat status --wait --timeout 1m --output json\n" +
+			"  concordat status --probe --url https://a.example.com:8000,https://b.example.com:8000 --service-cert ca_cert.pem",
+		Args: cmdutil.ExactArgs(0, "no arguments"),
 		RunE: func(c *cobra.Command, _ []string) error {
 			r.profile = cmdutil.ActiveProfile(c)
 			return r.run(c.Context())
@@ -49,6 +53,7 @@ func StatusCommand(base *cmdutil.App) *cobra.Command {
 	c.Flags().StringVar(&r.memberCert, "member-cert", "", "certificate of the member who asks")
 	c.Flags().StringVar(&r.memory, "memory", base.Env("CONCORDAT_MEMORY"),
 		"your follower's folder, or none; CONCORDAT_MEMORY is the default if set")
+	c.Flags().BoolVar(&r.probe, "probe", false, "give each node real work, at its published address")
 	r.wait.AddFlags(c, "all is well")
 	return c
 }
@@ -78,6 +83,7 @@ func (r *statusRunner) run(ctx context.Context) error {
 
 // loadTarget reads the files for each attempt, since a node that starts writes the certificate.
 func (r *statusRunner) loadTarget(ctx context.Context) (t health.Target, err error) {
+	t.Probe = r.probe
 	if r.memory != "none" {
 		t.Memory = r.memory
 	}

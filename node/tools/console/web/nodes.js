@@ -50,6 +50,11 @@ function state(n) {
       ${n.alive === false && below("not heard from lately")}
       ${n.waitsBecause && below(html`<${Line} text=${n.waitsBecause} />`)}
     </div>`;
+  if (n.stuck)
+    return html`<div>
+      <${Badge} kind="bad">Stuck<//>${below(html`<${Line} text=${n.stuck} />`)}
+      ${n.primary && below("primary")}
+    </div>`;
   if (n.primary) return html`<${Badge} kind="good">Primary<//>`;
   if (n.alive === null) return html`<${Badge}>Trusted<//>`;
   if (!n.alive)
@@ -58,6 +63,7 @@ function state(n) {
     >`;
   return html`<div>
     <${Badge} kind="good">Backup<//>${n.lag !== null && below(`lag ${n.lag.toLocaleString()} tx`)}
+    ${n.standby && below("on standby")}
   </div>`;
 }
 
@@ -65,6 +71,7 @@ function state(n) {
 function formerState(n) {
   let was = n.status.toLowerCase();
   if (n.status === "Trusted" && n.alive !== null) was = n.alive ? "backup" : "silent";
+  if (n.stuck) was = "stuck";
   return html`<${Badge}>was ${n.primary ? "primary" : was}<//>`;
 }
 

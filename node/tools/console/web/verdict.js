@@ -43,6 +43,7 @@ const states = {
   },
   healthy: { kind: "good", title: "Healthy" },
   attention: { kind: "care", title: "Needs attention" },
+  stuck: { kind: "bad", title: "A node does not keep up" },
   diskFull: {
     kind: "care",
     title: "Needs attention",
@@ -137,7 +138,8 @@ function describe(v) {
   if (says !== undefined) return says;
   const { service, counts, problem } = v.summary;
   if (v.state === "alert") return problem;
-  if (!counts || v.summary.service_status !== "Open") return `The service is ${service}`;
+  if (!counts || v.summary.service_status !== "Open" || v.state === "stuck")
+    return `The service is ${service}`;
   return `The service is ${service}. ${margin(counts)}`;
 }
 

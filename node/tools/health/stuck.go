@@ -1,0 +1,209 @@
+// stuck.go judges whether the nodes keep up, and whether writes commit in time.
+
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	rule "concordat/consensus/health"
+	"concordat/governance/tables"
+)
+
+// Report is how a node is doing by the health rule. Nodes up to 0.4.0 tell none of it.
+type Report struct {
+	Stalled *Stall `json:"stalled,omitempty"`
+	// Standby is set while the node's operator keeps it from leading.
+	Standby bool `json:"standby,omitempty"`
+}
+
+// Stall is a part of a node whose work is overdue.
+type Stall struct {
+	Part      string `json:"part"`
+	AgeMillis int64  `json:"age_ms"`
+	// Disables is set if the node does not count for the quorum.
+	Disables bool `json:"disables"`
+}
+
+// IsDisabled reports whether a stuck part keeps the node from its work.
+func (r *Report) IsDisabled() bool { return r.Stalled != nil && r.Stalled.Disables }
+
+// SelfReport is the response of GET /node/health.
+type SelfReport struct {
+	ID string `json:"node_id"`
+	Report
+}
+
+// Commits is the primary's word on how long writes wait. It is zero for a primary up to 0.4.0.
+type Commits struct {
+	Primary       string `json:"primary_id"`
+	WaitMillis    int64  `json:"commit_wait_ms"`
+	TimeoutMillis int64  `json:"commit_timeout_ms"`
+}
+
+func (c *Commits) areLate() bool { return c.WaitMillis > c.TimeoutMillis }
+
+// Finding names a node that does not keep up.
+type Finding struct {
+	NodeID string `json:"node_id"`
+	Owner  string `json:"owner,omitempty"` // its organisation, if the ledger has a record
+	Part   string `json:"part"`
+
+	problem string // follows the node's name in a sentence
+}
+
+// partAdvice has, for each part, what waits, and what the operator does about it.
+var partAdvice = map[string]struct{ work, remedy string }{
+	rule.Processor.String(): {
+		"its timers have been late", "give the node more processor time, and check for swapping",
+	},
+	rule.Disk.String(): {"a write to the ledger has waited", "check the disk of ledger.directory"},
+	rule.Flush.String(): {
+		"a write of its state has waited", "check the disk of ledger.state_directory",
+	},
+	rule.Signing.String(): {
+		"a signature has waited", "check the node's processor, and restart it if that lasts",
+	},
+	rule.Applying.String(): {
+		"entries have waited to be applied",
+		"check the node's processor, memory and disks, and restart it if that lasts",
+	},
+	rule.Link.String(): {
+		"bytes between it and other nodes have waited",
+		"check the site's link for its rate, and for large packets that get lost (MTU)",
+	},
+	rule.Replication.String(): {
+		"it has lacked committed entries",
+		"wait if the node has just come back, or else check its link and its disk",
+	},
+	rule.Log.String(): {
+		"its log has not been read", "mend the program or the disk that takes the node's log",
+	},
+}
+
+func formatMillis(millis int64) string {
+	return (time.Duration(millis) * time.Millisecond).Round(time.Second).String()
+}
+
+func newStallFinding(id string, s *Stall) Finding {
+	work := cmp.Or(partAdvice[s.Part].work, "its work has waited") // a part of a newer release
+	return Finding{NodeID: id, Part: s.Part, problem: fmt.Sprintf("is stuck (%s): %s for %s",
+		quote(s.Part), work, formatMillis(s.AgeMillis))}
+}
+
+// listStalls returns what nodes say of themselves, and then what the primary says of the others
+// that it hears. A node's own word is newer, and needs no primary.
+func (f *Facts) listStalls() (list []Finding) {
+	add := func(id string, s *Stall) {
+		if s != nil && !slices.ContainsFunc(list, func(o Finding) bool { return o.NodeID == id }) {
+			list = append(list, newStallFinding(id, s))
+		}
+	}
+	for _, r := range f.SelfReports {
+		isKnown := func(p Progress) bool { return p.ID == r.ID && p.Status == tables.NodeTrusted }
+		if len(f.Progress) == 0 || slices.ContainsFunc(f.Progress, isKnown) {
+			add(r.ID, r.Stalled)
+		}
+	}
+	for _, p := range f.Progress {
+		if p.Status == tables.NodeTrusted && p.IsAlive() {
+			add(p.ID, p.Stalled)
+		}
+	}
+	return list
+}
+
+// listFindings names each node once. If writes are late and every node keeps up with what it gets,
+// the bytes wait on their way out of the primary.
+func (f *Facts) listFindings() []Finding {
+	list := f.listStalls()
+	for _, found := range f.listProbeFindings() {
+		if !slices.ContainsFunc(list, func(o Finding) bool { return o.NodeID == found.NodeID }) {
+			list = append(list, found)
+		}
+	}
+	isCause := func(o Finding) bool { return o.Part != rule.Log.String() }
+	if f.Commits.areLate() && !slices.ContainsFunc(list, isCause) && f.hearsQuorum() {
+		list = append(list, Finding{
+			NodeID: f.Commits.Primary, Part: rule.Link.String(),
+			problem: "is the primary, and its link seems too slow for the load",
+		})
+	}
+	slices.SortStableFunc(list, func(a, b Finding) int { return cmp.Compare(a.NodeID, b.NodeID) })
+	return list
+}
+
+// hearsQuorum reports whether the primary has heard most trusted nodes while the writes waited.
+func (f *Facts) hearsQuorum() bool {
+	trusted, heard := 0, 0
+	for _, p := range f.Progress {
+		if p.Status == tables.NodeTrusted {
+			trusted++
+			if p.IsAlive() && *p.SilentMillis < f.Commits.TimeoutMillis {
+				heard++
+			}
+		}
+	}
+	return 2*heard > trusted
+}
+
+// Works reports whether a node counts for the quorum: the primary hears it, and neither the primary
+// nor the node itself finds that it cannot work.
+func (f *Facts) Works(p *Progress) bool {
+	return p.IsAlive() && !p.IsDisabled() && !slices.ContainsFunc(f.SelfReports,
+		func(r SelfReport) bool { return r.ID == p.ID && r.IsDisabled() }) &&
+		!slices.ContainsFunc(f.listProbeFindings(), func(o Finding) bool {
+			return o.NodeID == p.ID && o.Part != partAddress
+		})
+}
+
+// judgeProgress returns the sentence about late writes and stuck nodes, "" if there are none.
+func (s *Summary) judgeProgress(f *Facts) string {
+	var parts []string
+	if c := &f.Commits; c.areLate() {
+		parts = append(parts, "writes wait "+formatMillis(c.WaitMillis)+" for their commit")
+	}
+	names := f.Owners()
+	for _, found := range f.listFindings() {
+		node := "node " + shortIDs([]string{found.NodeID})
+		found.Owner = names[found.NodeID]
+		s.Stuck, parts = append(s.Stuck, found), append(parts, node+" "+found.problem)
+		s.addTask("%s has to %s", cmp.Or(found.Owner, "the operator of "+node),
+			describeCure(f, &found))
+	}
+	text := strings.Join(parts, "; ")
+	if text != "" {
+		s.report(NotReady, text)
+	}
+	return text
+}
+
+func describeCure(f *Facts, found *Finding) string {
+	cure := cmp.Or(partAdvice[found.Part].remedy, probeAdvice[found.Part], "read the node's log")
+	if f.Network != nil && found.NodeID == f.Network.Primary && len(f.Progress) > 1 &&
+		found.Part != rule.Log.String() {
+		cure += "; `concordat node standby` lets another node lead meanwhile"
+	}
+	return cure
+}
+
+// noteStandby reports no problem: the operator wants it so.
+func (s *Summary) noteStandby(f *Facts) {
+	for _, p := range f.Progress {
+		isStandby := p.Standby
+		if i := slices.IndexFunc(f.SelfReports, func(r SelfReport) bool { return r.ID == p.ID }); i >= 0 {
+			isStandby = f.SelfReports[i].Standby
+		}
+		if !isStandby || p.Status != tables.NodeTrusted || !p.IsAlive() {
+			continue
+		}
+		s.Standby = append(s.Standby, p.ID)
+		s.Nodes += "; node " + shortIDs([]string{p.ID}) + " is on standby"
+		if p.ID == f.Commits.Primary {
+			s.Nodes += ", but leads until another node can"
+		}
+	}
+}
