@@ -182,6 +182,14 @@ func (a *autoStarter) Fetched() int {
 	return a.joiner.Fetched()
 }
 
+// OtherNodes implements boot.Node. Once the node takes part in consensus, its tables name them.
+func (a *autoStarter) OtherNodes() []string {
+	if a.joiner == nil || a.currentReplica() != nil {
+		return nil
+	}
+	return a.joiner.OtherNodes()
+}
+
 // VouchesForOrigin implements boot.Node.
 func (a *autoStarter) VouchesForOrigin() bool { return a.recovery.IsOriginAccepted() }
 

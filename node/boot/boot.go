@@ -33,6 +33,8 @@ type Node interface {
 	IsTrusted() bool
 	// Fetched returns Self.Fetched.
 	Fetched() int
+	// OtherNodes returns the addresses that the service that it joins has told it.
+	OtherNodes() []string
 	// VouchesForOrigin reports whether it may offer its successor: see Offer.
 	VouchesForOrigin() bool
 	// HasSealed reports whether its machine can open the newest secret of a state.
@@ -195,7 +197,8 @@ func (b *Boot) observe(ctx context.Context) *View {
 		b.saveHints(self.Address)
 		return v
 	}
-	addresses := append([]string{self.Target, b.cfg.Target}, b.addresses...)
+	addresses := slices.Concat([]string{self.Target, b.cfg.Target}, b.addresses,
+		b.cfg.Node.OtherNodes())
 	if tx := b.cfg.Node.BeginTx(); tx != nil {
 		if readGroup(tx, self) != nil {
 			self.Seats = nil // so it never gives up

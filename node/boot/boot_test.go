@@ -19,6 +19,9 @@ type idleNode struct{ Node }
 
 func (idleNode) BeginTx() *kv.Tx { return nil }
 func (idleNode) Fetched() int    { return 0 }
+
+func (idleNode) OtherNodes() []string { return nil }
+
 func (idleNode) IsTrusted() bool { return false }
 
 func newIdleBoot(t *testing.T, target string) *Boot {

@@ -259,15 +259,9 @@ func listAddresses(seats []Seat) string {
 	return strings.Join(list, ", ")
 }
 
-// decideJoining lets a trusted node go on while its service runs at all, because that may need its
-// vote for a primary.
 func (v *View) decideJoining() Decision {
-	runs := v.find(v.isInOwnService) != nil
-	if !runs && v.answerAt(v.Self.Target) != nil {
-		return decide(GiveUp, "the service that it joins has ended at %s", v.Self.Target)
-	}
-	if v.Elapsed.NoPrimary >= v.lostDelay() && !(runs && v.Self.Trusted) {
-		return decide(GiveUp, "the service that it joins has no primary")
+	if why := v.reasonToStopJoining(); why != "" {
+		return decide(GiveUp, "%s", why)
 	}
 	if v.isStalling() && v.Elapsed.Stalled >= v.turnTimeout() {
 		d := decide(GiveUp, "the successor at %s gathers no quorum of seats", v.Self.Target)
@@ -278,6 +272,26 @@ func (v *View) decideJoining() Decision {
 		return decide(Stay, "it fetches the ledger of the service at %s", v.Self.Target)
 	}
 	return decide(Stay, "it waits until the service at %s gives it a seat, or members trust it: GET /node/network/lag there says why it has none", v.Self.Target)
+}
+
+// reasonToStopJoining returns "" unless other nodes show that new keys would be of use. Silence
+// shows nothing, and the members' votes are for the present keys. A trusted node goes on while its
+// service runs at all, because that may need its vote for a primary.
+func (v *View) reasonToStopJoining() string {
+	own := &v.Self
+	hasOtherService := func(s *Seen) bool { return s.isRunning() && s.Service != own.Service }
+	mayHelpSuccessor := own.Trusted || len(own.Seats) > 0 && !own.Barred
+	if len(v.Seen) == 0 || !mayHelpSuccessor && v.find(hasOtherService) == nil {
+		return ""
+	}
+	runs := v.find(v.isInOwnService) != nil
+	if !runs && v.answerAt(own.Target) != nil {
+		return "the service that it joins has ended at " + own.Target
+	}
+	if v.Elapsed.NoPrimary >= v.lostDelay() && !(runs && own.Trusted) {
+		return "the service that it joins has no primary"
+	}
+	return ""
 }
 
 func (v *View) decideRunning() Decision {

@@ -35,18 +35,24 @@ func TestADistantNodeIsHeard(t *testing.T) {
 	fixture.Equal(t, len(pollNodes(t.Context(), addresses)), 1, "nodes")
 }
 
-func TestAJoinerStaysWhileItsDownloadFillsTheLink(t *testing.T) {
+// An outage is no time without a primary, also if the first answer after it knows of none.
+func TestAJoinerOutlastsAnOutage(t *testing.T) {
 	var timers Timers
 	now := time.Unix(1e9, 0)
-	v := &View{ElectionTimeout: 5 * time.Second}
-	v.Self.Phase, v.Self.Service = Joining, "service"
-	after := func(seconds, piecesEach int) Action {
+	after := func(seconds int, seen ...Seen) Action {
+		v := &View{
+			Self: member(Answer{Phase: Joining, Service: "old"}), Seen: seen,
+			ElectionTimeout: 5 * time.Second,
+		}
 		for range seconds {
-			now, v.Self.Fetched = now.Add(time.Second), v.Self.Fetched+piecesEach
+			now = now.Add(time.Second)
 			timers.Advance(now, v)
 		}
 		return Decide(v).Action
 	}
-	fixture.Equal(t, after(600, 1), Stay)
-	fixture.Equal(t, after(20, 0), GiveUp)
+	open := serves("a", "old", 0)
+	headless := with(open, func(s *Seen) { s.HasPrimary = false })
+	fixture.SlicesEqual(t,
+		[]Action{after(1, open), after(600), after(19, headless), after(600), after(1, headless)},
+		[]Action{Stay, Stay, Stay, Stay, GiveUp})
 }

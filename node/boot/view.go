@@ -74,7 +74,7 @@ type Seen struct {
 type Elapsed struct {
 	Boot      time.Duration // since the node made its keys
 	Quorum    time.Duration // since enough seats wait
-	NoPrimary time.Duration // since its service had a primary
+	NoPrimary time.Duration // since its service had a primary; for a joining node, without silence
 	// Busy is the time since another node answered that it does not wait. It may be restarting.
 	Busy time.Duration
 	// Stalled is how long its successor has kept others from trying, since its last new seat or
@@ -92,7 +92,7 @@ type View struct {
 
 // Timers measures Elapsed for one node, from its keys to its next restart. The zero value is ready.
 type Timers struct {
-	boot, noQuorum, primary, busy, progress time.Time
+	boot, noQuorum, primary, busy, progress, last time.Time
 	// gains counts the seats, approvals and fetched pieces at the last decision.
 	gains   int
 	fetched int // the pieces among them
@@ -101,11 +101,15 @@ type Timers struct {
 // Advance sets v.Elapsed. It must be called before each decision.
 func (t *Timers) Advance(now time.Time, v *View) {
 	if t.boot.IsZero() {
-		*t = Timers{now, now, now, now, now, 0, 0}
+		*t = Timers{now, now, now, now, now, now, 0, 0}
 	}
 	if v.Self.Phase != Waiting || !v.canGatherQuorum() {
 		t.noQuorum = now
 	}
+	if v.Self.Phase == Joining && len(v.Seen) == 0 { // only others can tell it of a primary
+		t.primary = t.primary.Add(now.Sub(t.last))
+	}
+	t.last = now
 	// A download can fill a thin link, so that no probe gets through.
 	isOnlyFetching := len(v.Seen) == 0 && v.Self.Fetched > t.fetched
 	if t.fetched = v.Self.Fetched; v.Self.Service == "" || v.hasPrimary() || isOnlyFetching {

@@ -13,6 +13,7 @@ import (
 	"crypto/x509"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"concordat/governance"
@@ -68,6 +69,7 @@ type Joiner struct {
 	Config
 	source      PeerSource
 	startOrigin prefix.Origin
+	otherNodes  atomic.Pointer[[]string]
 }
 
 // NewJoiner returns a Joiner that has not asked any node yet.
@@ -80,6 +82,15 @@ func NewJoiner(c Config) *Joiner {
 // Fetched counts the pieces of the ledger and of snapshots so far. Any goroutine may call it.
 func (j *Joiner) Fetched() int { return int(j.source.fetched.Load()) }
 
+// OtherNodes returns the RPC addresses that the service named while this node was Pending. Any
+// goroutine may call it.
+func (j *Joiner) OtherNodes() []string {
+	if list := j.otherNodes.Load(); list != nil {
+		return *list
+	}
+	return nil
+}
+
 // Join asks to join until the service accepts this node. While members vote on it, the node fetches
 // the ledger and reports its progress.
 func (j *Joiner) Join(ctx context.Context) (*join.Response, error) {
@@ -91,6 +102,7 @@ func (j *Joiner) Join(ctx context.Context) (*join.Response, error) {
 	var running sync.WaitGroup
 	var once sync.Once
 	j.source.joinConfig = c
+	c.OnNodes = func(addresses []string) { j.otherNodes.Store(&addresses) }
 	c.OnPending = func(target string) {
 		once.Do(func() {
 			j.source.targets = []string{target, c.Target}

@@ -2,6 +2,8 @@ package join
 
 import (
 	"bytes"
+	"crypto/tls"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -40,7 +42,31 @@ func TestATargetThatDies(t *testing.T) {
 	s := newService(t, today())
 	other := s.node(t, answers(says(200, trusted)))
 	target := s.pending(t, other, func(http.ResponseWriter) { panic(http.ErrAbortHandler) })
-	trustedResponse(t, s.config(t, target), other)
+	c := s.config(t, target)
+	var learnt []string
+	c.OnNodes = func(addresses []string) { learnt = addresses }
+	trustedResponse(t, c, other)
+	fixture.SlicesEqual(t, learnt, []string{other})
+}
+
+// The target's machine starts again while members vote, and shows another certificate for a while.
+func TestATargetThatStartsAgain(t *testing.T) {
+	foreign := &tls.CertificateVerificationError{Err: errors.New("unknown authority")}
+	for name, c := range map[string]struct {
+		auto, known bool
+		failures    int
+		goesOn      bool
+	}{
+		"it has never answered": {auto: true}, "others answer": {known: true, failures: 1, goesOn: true},
+		"nobody answers":   {known: true, failures: 2},
+		"the boot decides": {auto: true, known: true, failures: 99, goesOn: true},
+	} {
+		j := newJoinClient(Config{Target: "a:1", Auto: c.auto, Log: fixture.Quiet})
+		if j.failures = c.failures; c.known {
+			j.isKnown, j.fallbacks = true, []string{"b:1", "c:1"}
+		}
+		fixture.Equal(t, j.handleTransportError(t.Context(), foreign) == nil, c.goesOn, name)
+	}
 }
 
 // A node that is cut off from the others does not know this one, and never learns of it. Whatever

@@ -61,6 +61,8 @@ type Config struct {
 	// OnPending is called each time that a node answers that the service knows this node, but
 	// members do not trust it yet. target is the node that answered.
 	OnPending func(target string)
+	// OnNodes, if set, then gets the addresses of the service's other nodes. It must not change them.
+	OnNodes func(addresses []string)
 }
 
 // RefusedError is a response that would not change by asking again.
@@ -112,7 +114,7 @@ func Run(ctx context.Context, c Config) (*Response, error) {
 //	other 4xx, TLS failure    Run returns an error
 //
 // An error from one of the fallbacks never ends Run, because the operator did not name that node.
-// Nor does a TLS failure after a redirect.
+// Nor does a TLS failure after a redirect, or one at a target that may only have started again.
 type joinClient struct {
 	Config
 	http   *http.Client
@@ -122,6 +124,7 @@ type joinClient struct {
 	fallbacks        []string
 	logged           map[string]string // the last event of each target, which is not logged again
 	failures         int               // attempts in a row that found no service
+	isKnown          bool              // the service has answered that this node is Pending
 	addressConflicts int               // attempts at which another node had this one's address
 }
 
@@ -235,12 +238,16 @@ func (c *joinClient) handleOK(ctx context.Context, body []byte) (*Response, erro
 	case statusTrusted:
 		return &Response{c.target, body}, nil
 	case statusPending:
+		c.isKnown = true
 		c.logPending(head.DialError)
 		if c.OnPending != nil {
 			c.OnPending(c.target)
 		}
 		if list, err := fetchRPCAddresses(ctx, &c.Config, c.target); err == nil {
 			c.fallbacks = list
+			if c.OnNodes != nil {
+				c.OnNodes(list)
+			}
 		}
 		c.rotateTarget() // this node may be cut off from the primary
 		return nil, nil
@@ -286,7 +293,7 @@ func (c *joinClient) handleTransportError(ctx context.Context, err error) error 
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if text := permanentTLSFailure(err); text != "" && c.target == c.Target {
+	if text := permanentTLSFailure(err); text != "" && c.target == c.Target && !c.mayOutlastTarget() {
 		return fmt.Errorf("joining at %s: %s", c.target, text)
 	}
 	if u, ok := errors.AsType[*url.Error](err); ok {
@@ -296,6 +303,12 @@ func (c *joinClient) handleTransportError(ctx context.Context, err error) error 
 	c.countFailure()
 	c.rotateTarget()
 	return nil
+}
+
+// mayOutlastTarget reports whether the service may go on although another process has the target's
+// address. Members may be voting on this node's key, so it asks on while another node answers.
+func (c *joinClient) mayOutlastTarget() bool {
+	return c.isKnown && (c.Auto || c.failures < len(c.fallbacks))
 }
 
 // warnAfterFailures is the number of failed attempts before a warning. The next warning comes after
