@@ -29,6 +29,7 @@ const (
 	NotWaitingForShares       Code = "ServiceNotWaitingForRecoveryShares"
 	AlreadyRecovering         Code = "NodeAlreadyRecovering"
 	TooManyOpen               Code = "TooManyOpenProposals" // CCF has no such limit
+	NodeNotFound              Code = "NodeNotFound"         // CCF has an InternalError
 )
 
 // ErrSecretsUnavailable is wrapped by errors of Node.Recover that are not the fault of the shares.

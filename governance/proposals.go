@@ -1,6 +1,7 @@
 package governance
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -232,7 +233,8 @@ func (e *Engine) callApply(ctx context.Context, tx *kv.Tx, p *Proposal, text str
 	node api.NodeActions) error {
 	_, err := e.callConstitution(ctx, tx, "apply", []any{text, p.ID}, node)
 	if s, ok := asScriptError(err); ok {
-		return constitutionError("Failed to apply(): "+failureReason(s), s.Trace)
+		return cmp.Or(refuseIfNodeIsGone(tx, text, failureReason(s)),
+			constitutionError("Failed to apply(): "+failureReason(s), s.Trace))
 	}
 	if err == nil {
 		tables.RemoveEndedSeats(tx)
