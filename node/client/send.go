@@ -108,8 +108,12 @@ func (c *Client) tryEachNode(ctx context.Context,
 	urls := *c.urls.Load()
 	for i := range urls {
 		at := (first + i) % len(urls)
+		send := c.sendUnlessSilent
+		if i == len(urls)-1 || c.hasSlowHandshake() {
+			send = c.followRedirects
+		}
 		var sent bool
-		a, sent, err = c.followRedirects(ctx, urls[at], r)
+		a, sent, err = send(ctx, urls[at], r)
 		if err == nil {
 			c.preferred.Store(int64(at))
 			retryable = isPassingRefusal(a) || r.isIdempotent() &&

@@ -27,6 +27,8 @@ const (
 	// probeTimeout is how long the request to one address may make no progress. refreshTimeout
 	// bounds those to all; the addresses that are known stay if it passes.
 	probeTimeout, refreshTimeout = 2 * time.Second, 10 * time.Second
+	// quickProbeTimeout is the same for an address that was silent the last time.
+	quickProbeTimeout = 300 * time.Millisecond
 )
 
 var urlPattern = regexp.MustCompile(`^https://[A-Za-z0-9._:\[\]-]{1,255}:[1-9][0-9]{0,4}$`)
@@ -62,11 +64,22 @@ type Book struct {
 	Nodes []string `json:"nodes"`
 	// Former are addresses at which no node is expected any more, the newest first.
 	Former []string `json:"former,omitempty"`
+	// Answered is the address that answered last, unless that is the preferred one.
+	Answered string `json:"answered,omitempty"`
 }
 
-// URLs returns all addresses in the order in which to try them. A seed that the ledger never had
-// stays in front while it answers: it may be a load balancer or a tunnel.
+// URLs returns all addresses in the order in which to try them: first the one that answered last.
 func (b *Book) URLs(hints ...string) []string {
+	urls := b.preferredURLs(hints)
+	if !slices.Contains(urls, b.Answered) {
+		return urls
+	}
+	return without(append([]string{b.Answered}, urls...), nil)
+}
+
+// preferredURLs is the order while all addresses answer. A seed that the ledger never had stays in
+// front while it answers: it may be a load balancer or a tunnel.
+func (b *Book) preferredURLs(hints []string) []string {
 	likely := without(slices.Concat(b.Seeds, b.Nodes, wellFormed(hints, MaxNodes)), b.Former)
 	return without(slices.Concat(likely, b.Former), nil)
 }
@@ -89,30 +102,41 @@ func wellFormed(urls []string, limit int) []string {
 }
 
 // Refresh asks one address after the other, until a node of the service lists the trusted nodes.
-// It reports whether that changed the book.
+// It reports whether that changed the book. Those before the one that answered last get only a
+// moment at first: so the own node comes first again when it is back, and costs little until then.
 func (b *Book) Refresh(ctx context.Context, service *client.Client, hints ...string) bool {
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
-	urls := b.URLs(hints...)
+	urls := b.preferredURLs(hints)
+	doubted := max(slices.Index(urls, b.Answered), 0)
+	urls = append(urls, urls[:doubted]...)
 	for i := 0; i < len(urls) && ctx.Err() == nil; i++ {
-		trusted, retired := fetchNodes(ctx, service.At(urls[i]))
+		timeout := probeTimeout
+		if i < doubted {
+			timeout = quickProbeTimeout
+		}
+		trusted, retired := fetchNodes(ctx, service.At(urls[i]), timeout)
 		if len(trusted) == 0 || slices.Contains(without(retired, trusted), urls[i]) {
-			urls = without(append(urls, trusted...), nil) // a retired node knows its successors
+			urls = append(urls, without(trusted, urls)...) // a retired node knows its successors
 			continue
 		}
+		before := *b
 		former := without(slices.Concat(urls[:i], b.Nodes, b.Former),
 			append([]string{urls[i]}, trusted...))
-		former = wellFormed(former, maxFormer)
-		changed := !slices.Equal(trusted, b.Nodes) || !slices.Equal(former, b.Former)
-		b.Nodes, b.Former = trusted, former
-		return changed
+		b.Nodes, b.Former, b.Answered = trusted, wellFormed(former, maxFormer), urls[i]
+		if preferred := b.preferredURLs(hints); preferred[0] == b.Answered {
+			b.Answered = ""
+		}
+		return !slices.Equal(b.Nodes, before.Nodes) || !slices.Equal(b.Former, before.Former) ||
+			b.Answered != before.Answered
 	}
 	return false
 }
 
 // fetchNodes leaves pending nodes out, because anybody can ask to join with any address.
-func fetchNodes(ctx context.Context, node *client.Client) (trusted, retired []string) {
-	ctx, timer := silence.WithTimeout(ctx, probeTimeout)
+func fetchNodes(ctx context.Context, node *client.Client,
+	timeout time.Duration) (trusted, retired []string) {
+	ctx, timer := silence.WithTimeout(ctx, timeout)
 	defer timer.Stop()
 	var list struct{ Nodes []tables.NodeInfo }
 	if node.GetJSON(ctx, "/node/network/nodes", &list) != nil {

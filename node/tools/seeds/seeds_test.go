@@ -60,6 +60,36 @@ func TestABookOutlivesItsSeeds(t *testing.T) {
 	fixture.SlicesEqual(t, Read(path, []string{pending.URL}).URLs(), []string{pending.URL})
 }
 
+func TestCommandsBeginAtTheAddressThatAnswered(t *testing.T) {
+	var rows string
+	var silent atomic.Pointer[string]
+	list := func(w http.ResponseWriter, r *http.Request) {
+		if "https://"+r.Host == *silent.Load() {
+			<-r.Context().Done()
+			return
+		}
+		fmt.Fprintf(w, `{"nodes":[%s]}`, rows)
+	}
+	authority := pki.Authority(t, "service")
+	host := pki.Host(t, "127.0.0.1", authority)
+	own, other := host.Serve(t, list).URL, host.Serve(t, list).URL
+	const row = `{"status":"Trusted","rpc_interfaces":{"i":{"published_address":%q}}}`
+	rows = fmt.Sprintf(row+","+row, own[len("https://"):], other[len("https://"):])
+	c := fixture.Must(client.New(client.Options{URL: own, ServiceCert: authority.PEM}))(t)
+	defer c.Close()
+	path := filepath.Join(t.TempDir(), "nodes")
+	whileSilent := func(url string) []string {
+		silent.Store(&url)
+		if b := Read(path, []string{own}); b.Refresh(t.Context(), c, other) {
+			fixture.Check(t, b.Write(path))
+		}
+		return Read(path, []string{own}).URLs()
+	}
+	fixture.SlicesEqual(t, whileSilent(own), []string{other, own})
+	fixture.SlicesEqual(t, whileSilent(own), []string{other, own})
+	fixture.SlicesEqual(t, whileSilent(other), []string{own, other}, "the own node is back")
+}
+
 func FuzzBook(f *testing.F) {
 	f.Add([]byte(`{"nodes":["https://a:1","http://b:1","https://c:1,d"],"former":["https://a:1"]}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
