@@ -9,6 +9,8 @@ import (
 	"concordat/consensus"
 	"concordat/consensus/health"
 	"concordat/ledger/base/retry"
+	"concordat/node/capacity"
+	"concordat/node/outputs"
 )
 
 // folderProbeInterval is the time between two probes of a folder.
@@ -40,5 +42,10 @@ func (n *Node) startFolderProbes() {
 func (n *Node) workAges() (ages health.Ages) {
 	ages[health.Disk] = n.folderProbes.ledger.Age()
 	ages[health.Flush] = n.folderProbes.state.Age()
+	// At the reserve the flush waits for space on purpose, and members must still vote.
+	if n.disks.Status().State < capacity.Reserve {
+		ages[health.Flush] = max(ages[health.Flush], n.state.OldestDiskOperation())
+	}
+	ages[health.Log] = outputs.LogBelow(n.opts.Log).StallAge()
 	return ages
 }

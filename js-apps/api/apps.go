@@ -108,7 +108,7 @@ func (a *Apps) Call(ctx context.Context, e Endpoint, m ModuleSource, o Options, 
 		return nil, err
 	}
 	out.Duration = clock.Recent() - start
-	if logMetrics {
+	if logMetrics && !h.OmitRequestLines {
 		c.writeLog(slog.LevelInfo, "js",
 			"JS execution complete: Method="+e.Method+", Path="+e.Route+", Status="+
 				itoa(out.Status)+", ExecMilliseconds="+itoa(int(out.Duration.Milliseconds())))

@@ -84,6 +84,8 @@ type Host struct {
 	// Log receives console output and the line written after each request. The tag is "app", "gov"
 	// or "js". With nil they are dropped.
 	Log func(level slog.Level, tag, msg string)
+	// OmitRequestLines leaves out the line after each request, whatever the script asks for.
+	OmitRequestLines bool
 }
 
 // LevelFatal is the level of console.error. It is above slog.LevelError, as CCF's "fatal" is above

@@ -326,8 +326,15 @@ func (c *Cleanup) Enabled() bool {
 // Logging has the settings of the log.
 type Logging struct {
 	Format    string `key:"format,one of:Text|Json"`
-	HostLevel string `key:"host_level,idle" why:"see the option --log-level"`
+	HostLevel string `key:"host_level"`
 }
+
+// NoticeLevel is the value of logging.host_level that leaves out the line for each request. It is
+// no key of its own, because the nodes of earlier releases would refuse a folder with that.
+const NoticeLevel = "Notice"
+
+// OmitsRequests reports whether the log has no line for each request.
+func (l Logging) OmitsRequests() bool { return l.HostLevel == NoticeLevel }
 
 // Consensus holds the timeouts of a group.
 type Consensus struct {

@@ -54,7 +54,7 @@ func TestRecordedFiles(t *testing.T) {
 // Reads a file that has every key of the structs, and compares the keys without effect with their
 // tags.
 func TestEveryKey(t *testing.T) {
-	var idle []string
+	idle := []string{"logging.host_level"} // with any value but NoticeLevel
 	doc := sampleDocument(reflect.TypeFor[Node](), "", &idle).(map[string]any)
 	text := fixture.Encode(t, doc)
 	_, list, err := Read(text)
@@ -70,6 +70,16 @@ func TestEveryKey(t *testing.T) {
 	slices.Sort(idle)
 	slices.Sort(got)
 	fixture.DeepEqual(t, got, idle, "keys without effect")
+}
+
+func TestOnlyTheLevelNoticeOmitsRequests(t *testing.T) {
+	for level, omits := range map[string]bool{NoticeLevel: true, "Info": false, "Fail": false} {
+		n, idle, err := Read([]byte(minimal), Overrides{"logging.host_level": level})
+		fixture.Check(t, err)
+		fixture.Equal(t, n.Logging.OmitsRequests(), omits, level)
+		fixture.Equal(t, len(idle) == 0, omits, level, "has an effect")
+	}
+	fixture.Equal(t, Default().Logging.OmitsRequests(), false, "by default")
 }
 
 // sampleDocument makes a valid document for a type.

@@ -84,6 +84,9 @@ func Read(text []byte, overrides ...Overrides) (*Node, []IgnoredKey, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	if n.Logging.HostLevel != "" && !n.Logging.OmitsRequests() { // one of CCF's levels
+		b.idle = append(b.idle, IgnoredKey{"logging.host_level", "see the option --log-level"})
+	}
 	return &n, b.idle, n.validate()
 }
 

@@ -153,6 +153,7 @@ func New(c Config) (*Set, error) {
 	}
 	s.app = js.New(js.Config{
 		Host: host, Apps: s.apps, Trace: c.Frontend.Observe != nil, Scripts: &s.scripts,
+		OmitRequestLines: c.Settings.Logging.OmitsRequests(),
 	})
 	s.recorder = monitor.Recorder{
 		Connections:     func() int64 { return c.Node.Sessions().Active },
@@ -289,7 +290,7 @@ func (s *Set) buildActors(c *Config, application frontend.Actor) []frontend.Acto
 		Series: (&monitor.Monitor{
 			Node: c.Node, Version: c.Version, Snapshots: c.Files.Snapshots, TokenKeys: s.TokenKeys,
 			Ledger: c.LedgerMetrics, Scripts: &s.scripts, Proposals: s.proposals.CountOpen,
-			Budget: c.Frontend.Budget, Scheduler: s.Scheduler,
+			Budget: c.Frontend.Budget, Scheduler: s.Scheduler, Log: c.Log,
 		}).ServeMetrics,
 		History: s.recorder.ServeHistory, Time: s.Scheduler.ServeReport,
 	}

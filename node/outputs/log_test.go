@@ -2,7 +2,6 @@ package outputs
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -21,14 +20,36 @@ import (
 type writeRecorder struct {
 	mu     sync.Mutex
 	writes []string
-	fails  error
+	// before, if set, may delay a write, or let it fail after some bytes.
+	before func() (bytes int, err error)
 }
 
-func (p *writeRecorder) Write(b []byte) (int, error) {
+func (p *writeRecorder) Write(b []byte) (n int, err error) {
+	if p.before != nil {
+		if n, err = p.before(); err != nil {
+			b = b[:n]
+		}
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.writes = append(p.writes, string(b))
-	return len(b), p.fails
+	return len(b), err
+}
+
+func (p *writeRecorder) text() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return strings.Join(p.writes, "")
+}
+
+// stall holds all writes until the result is called.
+func (p *writeRecorder) stall() (resume func()) {
+	gate := make(chan struct{})
+	p.before = func() (int, error) {
+		<-gate
+		return 0, nil
+	}
+	return func() { close(gate) }
 }
 
 // messages returns the messages of each write, with blanks between.
@@ -52,94 +73,144 @@ func newTestLog() (*writeRecorder, *Log, *slog.Logger) {
 	return p, b, slog.New(b.Text(slog.LevelInfo))
 }
 
-var batchable = WithBatching(context.Background())
-
 func expect(t *testing.T, p *writeRecorder, want ...string) {
 	t.Helper()
+	synctest.Wait()
 	if got := p.messages(); !slices.Equal(got, want) {
 		t.Errorf("the writes held %q, want %q", got, want)
 	}
 }
 
-// The first line is written at once. Those that follow soon are written together, at the latest
-// after maxBatchDelay.
+// The first line about a request is written at once. Those that follow soon are written together,
+// after maxBatchDelay or with the next line about something else.
 func TestLinesAreBatched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, _, log := newTestLog()
+		p, b, log := newTestLog()
 		for n := range 4 {
-			log.InfoContext(batchable, fmt.Sprint(n))
+			log.InfoContext(OfRequest, fmt.Sprint(n))
+			expect(t, p, "0")
 		}
-		expect(t, p, "0")
 		time.Sleep(maxBatchDelay)
-		synctest.Wait()
 		expect(t, p, "0", "1 2 3")
-		time.Sleep(maxBatchDelay)
-		log.InfoContext(batchable, "4")
-		expect(t, p, "0", "1 2 3", "4")
+		log.InfoContext(OfRequest, "4")
+		log.Info("x")
+		expect(t, p, "0", "1 2 3", "4 x")
+		log.InfoContext(OfRequest, "5")
+		began := time.Now()
+		b.Flush()
+		fixture.Equal(t, time.Since(began), 0)
+		expect(t, p, "0", "1 2 3", "4 x", "5")
 	})
 }
 
-// An urgent line is written with all waiting ones, in order.
-func TestOthersAreWrittenAtOnce(t *testing.T) {
-	for name, other := range map[string]func(*slog.Logger){
-		"an error of a script":        func(l *slog.Logger) { l.ErrorContext(batchable, "x") },
-		"a warning":                   func(l *slog.Logger) { l.WarnContext(batchable, "x") },
-		"a line about something else": func(l *slog.Logger) { l.Info("x") },
-		"one of a logger derived": func(l *slog.Logger) {
-			l.WithGroup("g").With("a", 1).Info("x")
-		},
-		"one at a level of its own": func(l *slog.Logger) {
-			l.Log(batchable, slog.LevelError+4, "x")
-		},
-		"a panic that somebody caught": func(l *slog.Logger) {
-			defer func() { l.Error("x", "panic", recover()) }()
-			panic("p")
-		},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			p, _, log := newTestLog()
-			log.InfoContext(batchable, "first")
-			log.InfoContext(batchable, "1")
-			log.InfoContext(batchable, "2")
-			other(log)
-			got := p.messages()
-			if len(got) != 2 || !strings.HasPrefix(got[1], "1 2 x") {
-				t.Errorf("%s: the writes held %q", name, got)
-			}
-		})
-	}
-}
+var filler = strings.Repeat("v ", 500)
 
-// TestFlushLosesNothing: when a node stops, Flush writes all waiting lines before it returns. The
-// timer then finds nothing to do.
-func TestFlushLosesNothing(t *testing.T) {
+// A caller that waited would be a deadlock here.
+func TestAStuckLogDropsLinesOfRequestsFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, b, log := newTestLog()
-		log.InfoContext(batchable, "0")
-		log.InfoContext(batchable, "1")
-		fixture.Check(t, b.Flush())
-		expect(t, p, "0", "1")
-		time.Sleep(2 * maxBatchDelay)
+		resume := p.stall()
+		const requests, others = 5000, 1000
+		for n := range requests {
+			log.With("n", n).ErrorContext(OfRequest, filler)
+			if n%(requests/others) == 0 {
+				log.Info("other "+filler, "n", n)
+			}
+		}
+		dropped := LogBelow(log).Dropped()
+		if dropped.Requests == 0 || dropped.Others > 0 || b.pendingBytes > maxPendingBytes {
+			t.Errorf("%+v are dropped, and %d bytes wait", dropped, b.pendingBytes)
+		}
+		resume()
+		b.Flush()
+		text := p.text()
+		fixture.Equal(t, strings.Count(text, `msg="other`), others)
+		fixture.Equal(t, strings.Count(text, "level=ERROR"), requests-int(dropped.Requests))
+		fixture.Equal(t, strings.Count(text, "were dropped"), 1)
+		fixture.Equal(t, strings.HasSuffix(text, fmt.Sprintf(" lines=%d\n", dropped.Requests)), true)
+		for _, w := range p.writes {
+			if len(w) > maxWriteBytes || !strings.HasSuffix(w, "\n") {
+				t.Fatalf("a write of %d bytes could mix with another program's", len(w))
+			}
+		}
+	})
+}
+
+func TestAStuckLogKeepsTheNewestLinesAndHoldsNoExit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, b, log := newTestLog()
+		resume := p.stall()
+		for range 10_000 {
+			log.Info(filler)
+		}
+		fmt.Fprintln(b, "the last words")
+		fixture.Equal(t, b.pendingBytes <= maxPendingBytes, true, "the waiting lines are bounded")
+		began := time.Now()
+		b.Flush()
+		b.Flush()
+		fixture.Equal(t, time.Since(began), flushStallTimeout)
+		resume()
 		synctest.Wait()
-		expect(t, p, "0", "1")
+		b.Flush()
+		fixture.Equal(t, strings.Contains(p.text(), "\nthe last words\n"), true)
+		fixture.Equal(t, strings.Count(p.text(), filler), 10_000-int(b.Dropped().Others))
 	})
 }
 
-// A log that grows fast is written without the timer.
-func TestWaitingLinesAreBounded(t *testing.T) {
+func TestAStallHasAnAge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, b, log := newTestLog()
-		long := strings.Repeat("v", maxPendingBytes/8)
-		for range 80 {
-			log.InfoContext(batchable, long)
-			if n := len(b.pending); n >= maxPendingBytes {
-				t.Fatalf("%d bytes wait", n)
-			}
+		after := func(d time.Duration) time.Duration {
+			log.Info("x")
+			time.Sleep(d)
+			return b.StallAge()
 		}
-		if n := len(p.messages()); n < 9 || n > 12 {
-			t.Errorf("ten times the bound took %d writes", n)
-		}
+		fixture.Equal(t, after(time.Second), 0, "it flows")
+		resume := p.stall()
+		fixture.Equal(t, after(time.Hour), time.Hour, "it hangs")
+		resume()
+		fixture.Equal(t, after(time.Second), 0, "it flows again")
+		p.before = func() (int, error) { return 0, errors.New("broken pipe") }
+		after(failureMemory / 2)
+		fixture.Equal(t, after(failureMemory), 3*failureMemory/2, "it fails")
+		fixture.Equal(t, after(2*failureMemory), 0, "nothing is known")
 	})
+}
+
+func TestASlowReaderGetsTheLastWords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, b, log := newTestLog()
+		p.before = func() (int, error) {
+			time.Sleep(350 * time.Millisecond) // a serial port
+			return 0, nil
+		}
+		for range 1000 {
+			log.Info(filler)
+		}
+		fmt.Fprintln(b, "the last words")
+		b.Flush()
+		fixture.Equal(t, strings.Contains(p.text(), "\nthe last words\n"), true)
+	})
+}
+
+// A full disk or a closed pipe costs lines. The notice has the log's format, whatever its level.
+func TestFailedWritesAreCountedAndAnnounced(t *testing.T) {
+	p := &writeRecorder{before: func() (int, error) { return 3, errors.New("no room") }}
+	b := NewLog(p)
+	log := slog.New(b.JSON(slog.LevelError))
+	for range 2 {
+		log.Error("lost")
+		b.Flush()
+	}
+	p.before = nil
+	log.Error("kept")
+	b.Flush()
+	fixture.Equal(t, b.Dropped(), DroppedLines{Others: 2})
+	lines := strings.Split(p.text(), "\n")
+	if len(lines) != 5 || !strings.HasPrefix(lines[2], `{"time"`) ||
+		!strings.HasSuffix(lines[3], `"lines":2}`) {
+		t.Errorf("the log is %q", lines)
+	}
 }
 
 // TestEveryLineOnceInOrder: of many goroutines that write at once, each finds its own lines in
@@ -154,13 +225,13 @@ func TestEveryLineOnceInOrder(t *testing.T) {
 				if n%97 == 0 {
 					log.Info(fmt.Sprintf("%d/%d", w, n))
 				} else {
-					log.InfoContext(batchable, fmt.Sprintf("%d/%d", w, n))
+					log.InfoContext(OfRequest, fmt.Sprintf("%d/%d", w, n))
 				}
 			}
 		})
 	}
 	all.Wait()
-	fixture.Check(t, b.Flush())
+	b.Flush()
 	next := [writers]int{}
 	for _, message := range strings.Fields(strings.Join(p.messages(), " ")) {
 		var w, n int
@@ -174,17 +245,6 @@ func TestEveryLineOnceInOrder(t *testing.T) {
 	}
 	for w, n := range next {
 		fixture.Equal(t, n, each, "writer", w, "lines of")
-	}
-}
-
-// Handle returns the error of a failed write.
-func TestWriteErrorsAreReturned(t *testing.T) {
-	p := &writeRecorder{fails: errors.New("no room")}
-	b := NewLog(p)
-	r := slog.NewRecord(time.Now(), slog.LevelError, "x", 0)
-	fixture.Fails(t, b.JSON(slog.LevelInfo).Handle(context.Background(), r), p.fails)
-	if !bytes.Contains([]byte(p.writes[0]), []byte(`"msg":"x"`)) {
-		t.Errorf("%q", p.writes)
 	}
 }
 
@@ -208,8 +268,8 @@ func TestLinesAreThoseOfSlog(t *testing.T) {
 		}
 		want.Reset()
 		got.Reset()
-		fixture.Check(t, errors.Join(reference.Handle(batchable, record),
-			h.Handle(batchable, record), book.Flush()))
+		fixture.Check(t, errors.Join(reference.Handle(OfRequest, record), h.Handle(OfRequest, record)))
+		book.Flush()
 		if got.String() != want.String() {
 			t.Fatalf("got  %swant %s", got.String(), want.String())
 		}

@@ -24,18 +24,19 @@ func (c *timestampCache) appendTime(dst []byte, t time.Time) []byte {
 	return append(dst, c.zone...)
 }
 
-// appendSimpleRecord appends the line of a record without attributes whose message is simple, four
+// enqueueSimpleRecord makes the line of a record without attributes whose message is simple, four
 // times as fast as slog.
-func (b *Log) appendSimpleRecord(r slog.Record) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.pending = append(b.pending, "time="...)
-	b.pending = b.timestamps.appendTime(b.pending, r.Time)
-	b.pending = append(b.pending, " level="...)
-	b.pending = append(b.pending, r.Level.String()...)
-	b.pending = append(b.pending, ` msg="`...)
-	b.pending = append(b.pending, r.Message...)
-	b.pending = append(b.pending, "\"\n"...)
+func (l *Log) enqueueSimpleRecord(r slog.Record, ofRequest bool) {
+	const framingBytes = 64
+	text := append(make([]byte, 0, framingBytes+len(r.Message)), "time="...)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	text = l.timestamps.appendTime(text, r.Time)
+	text = append(text, " level="...)
+	text = append(text, r.Level.String()...)
+	text = append(text, ` msg="`...)
+	text = append(text, r.Message...)
+	l.enqueue(logLine{append(text, "\"\n"...), ofRequest})
 }
 
 // isSimpleMessage reports whether a message appears in the log in quotes and otherwise unchanged.

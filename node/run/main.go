@@ -11,6 +11,7 @@ import (
 
 	"concordat/ledger/base/escape"
 	"concordat/node/machine"
+	"concordat/node/outputs"
 )
 
 const helpText = `Runs a node from the JSON configuration of a CCF 7 node (YAML works too), until SIGINT, SIGTERM or SIGHUP.
@@ -33,7 +34,11 @@ Flags:
 // ignores the arguments, and does not return.
 func (p *Process) Main(args []string) int {
 	machine.RunIfFirst(args)
-	err := p.runCommandLine(args)
+	log := outputs.Detach(p.Stderr)
+	defer log.Flush()
+	detached := *p
+	detached.Stderr = log
+	err := detached.runCommandLine(args)
 	if err == nil {
 		return exitOK
 	}
@@ -41,7 +46,7 @@ func (p *Process) Main(args []string) int {
 	if code == exitUsage {
 		text += fmt.Sprintf("; see `%s --help`", p.Name)
 	}
-	fmt.Fprintf(p.Stderr, "concordat: %s\n", escape.Message(text))
+	fmt.Fprintf(log, "concordat: %s\n", escape.Message(text))
 	return code
 }
 
@@ -62,7 +67,7 @@ func (p *Process) runCommandLine(args []string) error {
 		return err
 	}
 	if line.Check {
-		return s.PrintValid(p.Stdout, p.Stderr)
+		return s.PrintValid(p.Stdout, outputs.Detach(p.Stderr).Destination())
 	}
 	check := p.confineVirtual
 	if machine.IsNode() {

@@ -55,8 +55,8 @@ func (p *Process) Serve(ctx context.Context, s *Settings) error {
 	if err := s.checkWorkingFolder(); err != nil {
 		return p.markPermanent(err)
 	}
-	out := outputs.NewLog(p.Stderr)
-	defer func() { _ = out.Flush() }()
+	out := outputs.Detach(p.Stderr)
+	defer out.Flush()
 	log := newLogger(out, s.Config.Logging.Format, s.level)
 	for _, i := range s.IgnoredKeys {
 		log.Warn("configuration key has no effect in this version", "key", i.Key, "because", i.Why)
@@ -64,7 +64,7 @@ func (p *Process) Serve(ctx context.Context, s *Settings) error {
 	for _, warning := range s.Config.Warnings() {
 		log.Warn(warning)
 	}
-	return p.runNode(ctx, s.Config, log)
+	return p.runNode(ctx, s.Config, out, log)
 }
 
 func newLogger(out *outputs.Log, format string, level slog.Level) *slog.Logger {
@@ -74,7 +74,8 @@ func newLogger(out *outputs.Log, format string, level slog.Level) *slog.Logger {
 	return slog.New(out.Text(level))
 }
 
-func (p *Process) runNode(ctx context.Context, c *config.Node, log *slog.Logger) error {
+func (p *Process) runNode(ctx context.Context, c *config.Node, out *outputs.Log,
+	log *slog.Logger) error {
 	LimitHeap(budget.ProcessPlan())
 	machine, err := p.openPlatform(ctx, c, log)
 	if err != nil {
@@ -85,6 +86,7 @@ func (p *Process) runNode(ctx context.Context, c *config.Node, log *slog.Logger)
 	}
 	if machine.Kind != platform.Virtual {
 		log.Info("a crash on this platform prints nothing, and has the exit code 2")
+		out.Flush() // so that no write to standard error begins while that is moved
 		if err := discardCrashReports(); err != nil {
 			return err
 		}

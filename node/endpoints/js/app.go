@@ -41,6 +41,8 @@ type Config struct {
 	Clock func() time.Time
 	// Scripts measures the calls; nil for none.
 	Scripts *metrics.Scripts
+	// OmitRequestLines is as in api.Host.
+	OmitRequestLines bool
 }
 
 // Tables name the tables of an application.

@@ -53,7 +53,7 @@ func (a *App) callHandler(c *frontend.Context, h *api.Host) error {
 	m := c.Endpoint.Data.(*endpointMetadata)
 	o := a.Options(c)
 	a.provideForEndpoint(h, m, c)
-	h.Time, h.Log = c, a.logScriptLine
+	h.Time, h.Log, h.OmitRequestLines = c, a.logScriptLine, a.cfg.OmitRequestLines
 	e := api.Endpoint{
 		Module: m.Module, Function: m.Function, Method: c.Req.Method, Route: c.Endpoint.FullPath(),
 		ReuseKey: m.reuseKey(),

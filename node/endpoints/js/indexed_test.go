@@ -1,14 +1,13 @@
 package js
 
 import (
-	"bytes"
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"concordat/governance/tables"
@@ -80,24 +79,16 @@ func TestDeployedMapsAreWatched(t *testing.T) {
 	}
 }
 
-// Lines of requests are written together. An error is written at once, with all lines before it.
-func TestRequestLogLinesAreBatched(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var file bytes.Buffer
-		book := outputs.NewLog(&file)
-		a := New(Config{Host: native.Host{Log: slog.New(book.Text(slog.LevelInfo))}})
-		lines := func() int { return strings.Count(file.String(), "\n") }
-		for range 3 {
-			a.logScriptLine(slog.LevelInfo, "js", "JS execution complete")
-			a.logScriptLine(slog.LevelDebug, "js", "nobody asked for this")
-		}
-		if n := lines(); n != 1 {
-			t.Errorf("%d lines are written of three that came at once, want the first", n)
-		}
-		a.logScriptLine(slog.LevelError, "app", "Error: no such account")
-		if text := file.String(); lines() != 4 ||
-			!strings.HasSuffix(text, "level=ERROR msg=\"[app] Error: no such account\"\n") {
-			t.Errorf("after an error the log is\n%s", text)
-		}
-	})
+// A script's lines are those of a request, at every level: a full log drops them first.
+func TestScriptLinesAreDroppedFirst(t *testing.T) {
+	reader, stuck := io.Pipe()
+	defer reader.Close()
+	log := outputs.NewLog(stuck)
+	a := New(Config{Host: native.Host{Log: slog.New(log.Text(slog.LevelInfo))}})
+	for range 30 {
+		a.logScriptLine(slog.LevelError, "app", strings.Repeat("x", 100_000))
+	}
+	if d := log.Dropped(); d.Requests == 0 || d.Others > 0 {
+		t.Errorf("the log has dropped %+v", d)
+	}
 }

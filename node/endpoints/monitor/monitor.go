@@ -5,6 +5,7 @@
 package monitor
 
 import (
+	"log/slog"
 	"net"
 	"net/http"
 	"runtime"
@@ -26,6 +27,7 @@ import (
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
 	"concordat/node/metrics"
+	"concordat/node/outputs"
 	"concordat/node/scheduler"
 	"concordat/node/scrub"
 	"concordat/node/snapshots"
@@ -69,6 +71,7 @@ type Monitor struct {
 	Scripts   *metrics.Scripts
 	Budget    *budget.Budget
 	Scheduler *scheduler.Scheduler
+	Log       *slog.Logger // for its dropped lines
 	// Proposals returns the number of open proposals.
 	Proposals func(*kv.Tx) int
 
@@ -295,6 +298,11 @@ func stateBytes(r *scrapeState) []sample {
 		newSample(float64(s.OverlayBytes), "newest"), newSample(float64(s.CacheBytes), "cache"),
 		newSample(float64(s.FilterBytes), "filter"),
 	}
+}
+
+func droppedLogLines(r *scrapeState) []sample {
+	dropped := outputs.LogBelow(r.Log).Dropped()
+	return samplesByLabel(map[string]uint64{"request": dropped.Requests, "other": dropped.Others})
 }
 
 // accountSeries makes a series of the accounts of the memory budget.

@@ -52,7 +52,6 @@ func (fakeNode) Evidence() *attest.Evidence {
 }
 func (fakeNode) PrimaryID() (string, bool) { return ids[0], true }
 func (fakeNode) LastSigned() ledger.Seqno  { return 1 }
-func (fakeNode) StateSizes() kv.Stats      { return kv.Stats{OverlayBytes: 7} }
 func (fakeNode) HasWholeLedger() bool      { return true }
 
 func (fakeNode) Storage() scrub.Report {
@@ -164,6 +163,13 @@ func scrape(t *testing.T, l frontend.Ledger) string {
 	return string(resp.Body)
 }
 
+func (fakeNode) StateSizes() kv.Stats {
+	return kv.Stats{OverlayBytes: 7, Base: kv.BaseGauges{
+		OldestDiskOperation: time.Minute, SlowDiskOperations: 2, Sublevels: 13, DebtBytes: 500,
+		Paused: time.Second, Stalled: 3 * time.Second,
+	}}
+}
+
 func TestSeriesOfAPrimary(t *testing.T) {
 	text := scrape(t, newMemLedger(t))
 	for _, want := range []string{
@@ -178,6 +184,10 @@ func TestSeriesOfAPrimary(t *testing.T) {
 		"ledger_appended_seqno 1", "ledger_committed_seqno 1", "ledger_signed_seqno 1",
 		"ledger_commit_duration_seconds_count 1", "ledger_sync_duration_seconds_count 1",
 		"ledger_written_bytes_total 100", "ledger_free_bytes 1000", `state_bytes{place="newest"} 7`,
+		"state_disk_operation_age_seconds 60", "state_slow_disk_operations_total 2",
+		"state_sublevels 13", "state_compaction_debt_bytes 500",
+		`state_write_stall_seconds_total{cause="debt"} 1`,
+		`state_write_stall_seconds_total{cause="disk"} 3`,
 		`http_requests_total{code="2xx",frontend="app"} 1`,
 		`http_request_duration_seconds_count{frontend="app"} 1`,
 		`http_sessions{interface="main"} 4`, `http_sessions_refused_total{interface="main"} 5`,

@@ -1,6 +1,9 @@
 package monitor
 
-import "concordat/node/scrub"
+import (
+	"concordat/ledger/kv"
+	"concordat/node/scrub"
+)
 
 func damagedFiles(r *scrapeState) []sample {
 	n := map[string]uint64{
@@ -21,4 +24,22 @@ func backupSeries(f func(*scrub.BackupSnapshot) uint64) sampleReader {
 		}
 		return []sample{newSample(float64(f(r.storage.Backup)))}
 	}
+}
+
+// baseSeries makes a series of the gauges of the state's base.
+func baseSeries(f func(kv.BaseGauges) float64) sampleReader {
+	return func(r *scrapeState) []sample {
+		if r.ledger == nil {
+			return nil
+		}
+		return []sample{newSample(f(r.Node.StateSizes().Base))}
+	}
+}
+
+func stateStalls(r *scrapeState) []sample {
+	if r.ledger == nil {
+		return nil
+	}
+	g := r.Node.StateSizes().Base
+	return []sample{newSample(g.Paused.Seconds(), "debt"), newSample(g.Stalled.Seconds(), "disk")}
 }

@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"concordat/ledger/kv"
 	"concordat/node/budget"
 	"concordat/node/endpoints/operator"
 	"concordat/node/metrics"
@@ -42,6 +43,11 @@ var seriesTable = []seriesSpec{
 	{"ledger_whole", "", "Whether this node, with its archive, has the files of the ledger from the first transaction on, and knows of no damage in them.", wholeLedger},
 	{"snapshot_seqno", "", "The newest snapshot in this node's folder.", newestSnapshot},
 	{"state_bytes", "place", "Memory of the state: its newest writes, a cache, and a filter of its keys.", stateBytes},
+	{"state_disk_operation_age_seconds", "", "Age of the oldest running operation on the files of the state and the index; 0 if none runs.", baseSeries(func(g kv.BaseGauges) float64 { return g.OldestDiskOperation.Seconds() })},
+	{"state_slow_disk_operations_total", "", "Such operations that took a second or more.", baseSeries(func(g kv.BaseGauges) float64 { return float64(g.SlowDiskOperations) })},
+	{"state_sublevels", "", "Layers of the state's files that are not merged yet, and that a read may have to search. Above 12, writes are slowed.", baseSeries(func(g kv.BaseGauges) float64 { return float64(g.Sublevels) })},
+	{"state_compaction_debt_bytes", "", "An estimate of what must be rewritten until the state's files are merged.", baseSeries(func(g kv.BaseGauges) float64 { return float64(g.DebtBytes) })},
+	{"state_write_stall_seconds_total", "cause", "Time that committed writes waited on their way to the state's files: for the disk, or because of debt.", stateStalls},
 	{"snapshot_too_large", "", "Whether the newest snapshot that was due was above 64 GiB.", boolSeries(func(r *scrapeState) bool { return r.Node.SnapshotTooLarge() })},
 
 	{"damaged_files", "place", "Files that are damaged or missing, and that the node could not mend.", damagedFiles},
@@ -67,6 +73,7 @@ var seriesTable = []seriesSpec{
 	{"jobs_failing", "", "Jobs of the application that have failed, and wait for a retry.", ledgerSeries(func(r *scrapeState) uint64 { return r.jobs.Failing })},
 	{"jobs_overdue_seconds", "", "How long the oldest job that has not run yet is due.", ledgerSeries(func(r *scrapeState) uint64 { return r.jobs.OverdueSeconds })},
 	{"time_drift_seconds", "", "How far the time of transactions is ahead of this node's clock, or behind if negative; 0 within a minute.", timeDrift},
+	{"log_dropped_lines_total", "kind", "Lines of the log that its reader or its disk did not take: those about a request, and other ones.", droppedLogLines},
 
 	{"peer_sent_bytes_total", "", "Bytes of consensus sent to other nodes.", numberSeries(func(r *scrapeState) uint64 { return r.Node.PeerTraffic().SentBytes })},
 	{"peer_dropped_messages_total", "reason", "Messages and connections between nodes that were dropped.", droppedMessages},

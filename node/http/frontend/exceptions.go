@@ -7,6 +7,8 @@ import (
 	"maps"
 	"sync"
 	"unicode/utf8"
+
+	"concordat/node/outputs"
 )
 
 // This file leaves a trace of each unexpected failure of an endpoint (docs/spec/http.md,
@@ -95,7 +97,7 @@ func (c *Context) traceException(err error) {
 	if e.value != nil && c.Frontend.cfg.Observe != nil { // a sandbox shows whole requests anyway
 		attrs = append(attrs, "panic", fmt.Sprint(e.value))
 	}
-	c.Frontend.logger().Error("an endpoint failed", attrs...)
+	c.Frontend.logger().ErrorContext(outputs.OfRequest, "an endpoint failed", attrs...)
 	c.Frontend.exceptions.add(route)
 	c.Resp.Set(headerErrorID, id)
 }

@@ -95,6 +95,7 @@ func (p Program) Main(args []string, std Stdio, env func(string) string) int {
 	out := &cmdutil.StickyErrWriter{Writer: std.Out}
 	std.Out = out
 	a := newApp(std, env)
+	defer a.FlushLogs()
 	a.program = p
 	root := a.rootCmd()
 	root.SetArgs(asNodeCommand(args))

@@ -200,6 +200,7 @@ func (a *app) runDev(ctx context.Context, f devFlags, args []string) error {
 	if err != nil {
 		return err
 	}
+	a.DetachOutput()
 	ctx, stop := signal.NotifyContext(ctx, cmdutil.StopSignals()...)
 	defer stop()
 	started := time.Now()

@@ -67,6 +67,7 @@ func (a *app) runDevJoin(ctx context.Context, f devJoinFlags) error {
 	if err != nil {
 		return err
 	}
+	a.DetachOutput()
 	ctx, stop := signal.NotifyContext(ctx, cmdutil.StopSignals()...)
 	defer stop()
 	l := dev.NewLive(a.Err, false, "")

@@ -41,6 +41,7 @@ func (a *app) runDevNode(ctx context.Context, f run.Flags, events uint) error {
 	if _, err := pipe.Stat(); err != nil {
 		return usage("--events %d: %w", events, err)
 	}
+	a.DetachLog()
 	r := dev.NewRecorder(pipe)
 	p := a.nodeProcess()
 	p.Observe = r.Observe

@@ -125,6 +125,7 @@ func (f *imageRunFlags) run(base *cmdutil.App) error {
 	if !f.Confidential {
 		base.Warn("this machine is emulated, and not confidential: its host can read and change everything")
 	}
+	base.DetachOutput()
 	stop := make(chan os.Signal, 2)
 	signal.Notify(stop, cmdutil.StopSignals()...)
 	defer signal.Stop(stop)

@@ -23,6 +23,9 @@ func (a *app) nodeCmd() *cobra.Command {
 		Example: "  concordat node --config config.json\n  CONCORDAT_LEDGER__CHUNK_SIZE=1MB concordat node --config config.json --set ledger.sync=none",
 		Args:    exactArgs(0, "no arguments"),
 		RunE: func(c *cobra.Command, _ []string) error {
+			if !f.Check {
+				a.DetachLog()
+			}
 			return a.runNode(c.Context(), a.nodeProcess(), f)
 		},
 	}

@@ -13,11 +13,22 @@ import (
 
 // Listen opens an address for Serve. It must be on loopback.
 func Listen(address string) (net.Listener, error) {
-	host, _, err := net.SplitHostPort(address)
-	if err != nil || host != "127.0.0.1" && host != "localhost" && host != "::1" {
-		return nil, fmt.Errorf("%q: want 127.0.0.1:PORT, localhost:PORT or [::1]:PORT", address)
+	if err := ValidateListenAddress(address); err != nil {
+		return nil, err
 	}
 	return net.Listen("tcp", address)
+}
+
+// ValidateListenAddress refuses an address that Listen can never open.
+func ValidateListenAddress(address string) error {
+	host, port, err := net.SplitHostPort(address)
+	if err == nil {
+		_, err = net.LookupPort("tcp", port)
+	}
+	if err != nil || host != "127.0.0.1" && host != "localhost" && host != "::1" {
+		return fmt.Errorf("%q: want 127.0.0.1:PORT, localhost:PORT or [::1]:PORT", address)
+	}
+	return nil
 }
 
 // Serve serves routes to programs of this machine until the context ends. Pages in a browser are

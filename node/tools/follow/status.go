@@ -109,7 +109,8 @@ func (w *Watcher) Handle(mux *http.ServeMux) *http.ServeMux {
 	serve("/metrics", func(r *http.Request) (string, []byte, error) {
 		format := cmp.Or(metrics.NegotiateFormat(r.Header.Get("Accept")),
 			metrics.NegotiateFormat("text/plain"))
-		text, err := metrics.Encode(format, w.status.Load().metricSeries())
+		text, err := metrics.Encode(format, append(w.status.Load().metricSeries(),
+			droppedLinesSeries(w.opts.Log)))
 		return format, text, err
 	})
 	return mux

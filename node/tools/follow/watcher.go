@@ -14,6 +14,7 @@ import (
 	"concordat/ledger/merkle"
 	"concordat/ledger/witness"
 	"concordat/node/client"
+	"concordat/node/outputs"
 	"concordat/node/tools/follow/alert"
 )
 
@@ -35,6 +36,8 @@ type WatchOptions struct {
 	Interval time.Duration
 	// AlertTimeout is how long the service may have no primary, and the follower may lag.
 	AlertTimeout time.Duration
+	// Log, if set, is the log whose dropped lines are a series.
+	Log *outputs.Log
 }
 
 // Watcher remembers how far a follower has come, approves recoveries, compares roots with other

@@ -2,13 +2,12 @@ package founding
 
 import (
 	"os"
-	"strings"
 	"testing"
 
 	"concordat/tests/fixture"
 )
 
-// Earlier releases set no limit, and some of them bound the published names.
+// Earlier releases set no limit and logged each request, and some of them bound the published names.
 func TestOnlyANewFolderLimitsItsSnapshots(t *testing.T) {
 	alice, _, _ := people(t)
 	f, c := &Folder{dir: t.TempDir(), Card: &alice.Card}, newCharter(t)
@@ -20,13 +19,15 @@ func TestOnlyANewFolderLimitsItsSnapshots(t *testing.T) {
 		func(at Addresses) nodeFiles { return joinerFiles(c, at, c.Address, "") },
 	} {
 		fixture.Check(t, f.writeNode(files(at)))
-		fixture.Equal(t, strings.Contains(written(), `"max_snapshots": 3`), true, written())
+		fixture.Contains(t, written(), `"max_snapshots": 3`, `"host_level": "Notice"`)
 		for _, bound := range []Addresses{at, at.bindPublished()} {
 			earlier := files(bound).config
-			delete(earlier, "files_cleanup")
-			fixture.Write(t, f.path(NodeConfigFile), encodeFile(earlier))
-			fixture.Check(t, f.writeNode(files(at)))
-			fixture.Equal(t, written(), string(encodeFile(earlier)))
+			for _, newer := range []string{"logging", "files_cleanup"} {
+				delete(earlier, newer)
+				fixture.Write(t, f.path(NodeConfigFile), encodeFile(earlier))
+				fixture.Check(t, f.writeNode(files(at)))
+				fixture.Equal(t, written(), string(encodeFile(earlier)))
+			}
 		}
 		fixture.Check(t, os.RemoveAll(f.path(NodeDir)))
 	}

@@ -231,6 +231,7 @@ func nodeConfig(c *Charter, at Addresses, name string, section object) object {
 			"directory": inNode("snapshots"), "backup_fetch": object{"enabled": true},
 		},
 		"files_cleanup": object{"max_snapshots": KeptSnapshots},
+		"logging":       object{"host_level": config.NoticeLevel},
 		"attestation":   attestation,
 		"output_files":  output,
 	}
@@ -240,9 +241,11 @@ func (n *nodeFiles) setConfig(c *Charter, at Addresses, name string, section obj
 	n.config = nodeConfig(c, at, name, section)
 	for _, bound := range []Addresses{at, at.bindPublished()} {
 		limited := nodeConfig(c, bound, name, section)
-		unlimited := maps.Clone(limited)
+		logging := maps.Clone(limited)
+		delete(logging, "logging")
+		unlimited := maps.Clone(logging)
 		delete(unlimited, "files_cleanup")
-		n.earlierConfigs = append(n.earlierConfigs, limited, unlimited)
+		n.earlierConfigs = append(n.earlierConfigs, limited, logging, unlimited)
 	}
 }
 

@@ -256,6 +256,9 @@ func (a app) verifyCmd() *cobra.Command {
 			if err := scrub.validate(c, args[0]); err != nil {
 				return err
 			}
+			if scrub.every > 0 {
+				a.DetachOutput()
+			}
 			return a.scrubBackup(c.Context(), &f, &scrub, args[0])
 		},
 	}

@@ -52,6 +52,7 @@ func (a app) serveBackup(ctx context.Context, store backup.RangeStore, listen st
 	if err != nil {
 		return fmt.Errorf("%w: name another address with --listen", err)
 	}
+	a.DetachOutput()
 	errs := log.New(a.Err, "", log.LstdFlags|log.LUTC)
 	server := &http.Server{
 		Handler:           backup.NewGateway(store, func(err error) { errs.Print(err) }),

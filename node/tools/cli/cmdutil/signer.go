@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log"
 	"os"
 	"os/exec"
 	"time"
@@ -111,6 +112,9 @@ func (p signerProgram) sign(ctx context.Context, s *client.ToSign) ([]byte, erro
 	var output boundedBuffer
 	c := exec.CommandContext(ctx, string(p))
 	c.Stdin, c.Stdout, c.Stderr = bytes.NewReader(append(text, '\n')), &output, os.Stderr
+	if _, isTerminal := terminalFD(os.Stderr); !isTerminal {
+		c.Stderr = log.Writer() // which never waits after DetachLog
+	}
 	c.WaitDelay = signerWaitDelay
 	// A program whose output is refused may die of the closed pipe. That is not the cause.
 	if err := c.Run(); err != nil {

@@ -14,11 +14,8 @@ import (
 
 // terminalFD returns the descriptor of a stream that is a terminal.
 func terminalFD(stream any) (fd int, ok bool) {
-	if sink, is := stream.(*StickyErrWriter); is {
-		stream = sink.Writer
-	}
-	if e, is := stream.(escapingWriter); is {
-		stream = e.Writer
+	if w, is := stream.(io.Writer); is {
+		stream = Stream(w)
 	}
 	f, ok := stream.(*os.File)
 	if !ok {

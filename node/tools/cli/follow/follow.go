@@ -29,6 +29,7 @@ import (
 	"concordat/node/client/credential"
 	"concordat/node/client/profile"
 	"concordat/node/cluster"
+	"concordat/node/outputs"
 	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
@@ -89,6 +90,12 @@ func Command(base *cmdutil.App) *cobra.Command {
 			"  concordat follow ledger --to copy --once --feed feed.jsonl --kind governance",
 		Args: cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error {
+			a.DetachLog()
+			if f.listen != "" { // before the founding, which may take days
+				if err := follow.ValidateListenAddress(f.listen); err != nil {
+					return fmt.Errorf("--listen: %w", err)
+				}
+			}
 			args, err := a.sourcesOfProfile(c, &f, args)
 			if err != nil {
 				return err
@@ -348,7 +355,7 @@ func (a app) runFollow(ctx context.Context, f *followFlags, files credential.Rea
 	if err != nil {
 		return err
 	}
-	o.Organisation = f.organisation(watchOpts)
+	o.Organisation, watchOpts.Log = f.organisation(watchOpts), a.DetachLog()
 	if filepath.Base(f.cert) == founding.AuthorityFile {
 		watchOpts.AuthorityFile = f.cert
 		watchOpts.NodeAuthorityFile = filepath.Join(filepath.Dir(f.cert), founding.NodeTrustFile)
@@ -372,7 +379,7 @@ func (a app) runFollow(ctx context.Context, f *followFlags, files credential.Rea
 	scripts := replay.New()
 	defer scripts.Close()
 	scripts.VerifySNP(cluster.ScriptVerifier(cluster.Verifiers(evidence.FormatSNP, time.Now)))
-	o.Replay, o.Log = scripts, a.newLogger()
+	o.Replay, o.Log = scripts, a.newLogger(watchOpts.Log)
 	follower, err := follow.Open(ctx, o)
 	if err == nil {
 		err = errors.Join(runFollower(ctx, follower, f.once, tasks), follower.Close())
@@ -383,11 +390,14 @@ func (a app) runFollow(ctx context.Context, f *followFlags, files credential.Rea
 	return withFollowExitCode(err)
 }
 
-func (a app) newLogger() *slog.Logger {
+// newLogger writes to standard error, below which log lies.
+func (a app) newLogger(log *outputs.Log) *slog.Logger {
+	var h slog.Handler = slog.NewTextHandler(a.Err, nil)
 	if a.JSON() {
-		return slog.New(slog.NewJSONHandler(a.Err, nil))
+		h = slog.NewJSONHandler(a.Err, nil)
 	}
-	return slog.New(slog.NewTextHandler(a.Err, nil))
+	log.AnnounceThrough(h)
+	return slog.New(h)
 }
 
 // runFollower runs a follower and its tasks until one of them fails, or the context ends.

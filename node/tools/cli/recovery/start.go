@@ -49,6 +49,9 @@ func (a app) startCmd() *cobra.Command {
 			if len(args) != 1 {
 				return cmdutil.Usagef("want the location of the backup, and the node's command after --")
 			}
+			if err := up.ValidateFlags(c); err != nil {
+				return err
+			}
 			ctx, stop := cmdutil.CancelOnSignal(c.Context())
 			defer stop()
 			s := &start{app: a, cmd: c, flags: &f, copy: args[0], nodeLine: nodeLine}

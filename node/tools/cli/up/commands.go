@@ -70,7 +70,8 @@ func (s *Site) newCommand(ctx context.Context, line []string) (cmd *exec.Cmd, er
 		name, _, _ := strings.Cut(variable, "=")
 		return slices.Contains(hiddenVariables, name)
 	})
-	cmd.Stdout, cmd.Stderr = cmdutil.Unescaped(s.app.Err), cmdutil.Unescaped(s.app.Err)
+	// A child gets the stream itself: it knows which of its lines to drop, and counts them.
+	cmd.Stdout, cmd.Stderr = cmdutil.Stream(s.app.Err), cmdutil.Stream(s.app.Err)
 	// A node may be configured to ignore its first SIGTERM.
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	return cmd, nil

@@ -62,12 +62,6 @@ func Command(a *cmdutil.App) *cobra.Command {
 	return c
 }
 
-// AddFlags declares the flags that Open reads.
-func AddFlags(c *cobra.Command) {
-	c.Flags().String("listen", "",
-		"serve the follower's metrics and feed at this address on loopback, as in 127.0.0.1:8500")
-}
-
 // SplitArgs returns the arguments before and after "--".
 func SplitArgs(c *cobra.Command, args []string) (own, nodeLine []string) {
 	if at := c.ArgsLenAtDash(); at >= 0 {
@@ -91,12 +85,16 @@ type Site struct {
 
 // Open reads and locks a folder. An empty nodeLine means the default of the node's platform.
 func Open(a *cmdutil.App, c *cobra.Command, dir string, nodeLine []string) (*Site, error) {
-	dir, err := filepath.Abs(dir)
+	a.DetachLog()
+	flags, err := followerFlags(c)
 	if err != nil {
 		return nil, err
 	}
+	if dir, err = filepath.Abs(dir); err != nil {
+		return nil, err
+	}
 	s := &Site{app: a, dir: dir, nodeLine: nodeLine}
-	if err := errors.Join(s.readNode(), s.readFollower(c)); err != nil {
+	if err := errors.Join(s.readNode(), s.readFollower(flags)); err != nil {
 		return nil, err
 	}
 	if len(s.nodeLine) == 0 && len(s.followerLine) == 0 {
@@ -109,6 +107,10 @@ func Open(a *cmdutil.App, c *cobra.Command, dir string, nodeLine []string) (*Sit
 	if !outputs.TryLock(s.lock) || isLocked(s.pidFile) {
 		s.Close()
 		return nil, fmt.Errorf("%s is up already: stop what runs there first", dir)
+	}
+	if err := s.checkListen(c); err != nil {
+		s.Close()
+		return nil, err
 	}
 	return s, nil
 }
@@ -146,21 +148,12 @@ func (s *Site) readNode() error {
 	return err
 }
 
-func (s *Site) readFollower(c *cobra.Command) error {
+func (s *Site) readFollower(flags []string) error {
 	p, err := profile.ReadFolder(s.dir)
 	if err != nil || p == nil || len(p.URLs) == 0 {
 		return err
 	}
-	s.followerLine = []string{thisProgram, "follow", "--output", s.app.Output}
-	if address, _ := c.Flags().GetString("listen"); address != "" {
-		s.followerLine = append(s.followerLine, "--listen", address)
-	}
-	if file, _ := c.Flags().GetString("passphrase-file"); file != "" {
-		if file, err = filepath.Abs(file); err != nil {
-			return err
-		}
-		s.followerLine = append(s.followerLine, "--passphrase-file", file)
-	}
+	s.followerLine = append([]string{thisProgram, "follow", "--output", s.app.Output}, flags...)
 	return s.app.ProfileStore().CheckFolder(s.dir, p)
 }
 

@@ -36,7 +36,11 @@ func (a app) consoleCmd() *cobra.Command {
 		Example: "  concordat console --member-cert alice_cert.pem --member-key alice_privk.pem\n" +
 			"  concordat console --member-cert alice_cert.pem --signer ./sign-in-vault --confirm\n  concordat console",
 		Args: cmdutil.ExactArgs(0, "no arguments"),
-		RunE: func(c *cobra.Command, _ []string) error { return a.runConsole(c.Context(), &f) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			a.DetachOutput()
+			c.SetErr(a.Err) // for the progress of transfers
+			return a.runConsole(c.Context(), &f)
+		},
 	}
 	f.AddFlags(c, a.Env)
 	f.AddExpiredFlag(c)

@@ -84,6 +84,7 @@ func (a app) runExplore(ctx context.Context, f *exploreFlags, files credential.R
 			return err
 		}
 	}
+	a.DetachOutput()
 	ctx, stop := signal.NotifyContext(ctx, cmdutil.StopSignals()...)
 	defer stop()
 	x, err := explorer.Open(ctx, o)
