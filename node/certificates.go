@@ -33,11 +33,12 @@ type certManager struct {
 	// endorsed is true once a certificate by the service is committed: the service surely exists.
 	endorsed atomic.Bool
 
+	// authority follows tables.AuthorityCerts.ServiceCert, which may be of an earlier service.
+	authority certHistory
 	// chain has the parts of what Service interfaces serve. Hooks change it.
 	chain struct {
 		sync.Mutex
-		own *tls.Certificate // nil until it is committed
-		// tables.AuthorityCerts.ServiceCert, perhaps of an earlier service
+		own       *tls.Certificate // nil until it is committed
 		authority string
 	}
 	// certified is the authority's certificate for this node's service, nil if there is none.
@@ -49,7 +50,10 @@ func (c *certManager) registerHooks(state *kv.Store) {
 	state.OnApply(tables.NodesEndorsedCerts, c.onApply)
 	state.OnCommit(tables.NodesEndorsedCerts, c.onCommit)
 	state.OnApply(tables.AuthorityTable, c.onAuthorityApplied)
-	state.OnRollback(func(ledger.Seqno) { c.onRollback(state) })
+	state.OnCommit(tables.AuthorityTable, func(id ledger.TxID, _ ledger.MapWrites) {
+		c.authority.dropReplaced(id.Seqno)
+	})
+	state.OnRollback(c.onRollback)
 }
 
 // findOwnRow returns this node's row in a map's writes.
@@ -71,32 +75,24 @@ func (c *certManager) onApply(id ledger.TxID, w ledger.MapWrites) {
 
 // onRollback makes signatures carry the previous certificate again if the newest one was never
 // committed: auditors accept only certificates that the ledger has.
-func (c *certManager) onRollback(state *kv.Store) {
-	tx := state.Begin()
-	defer tx.Release()
-	if pem, ok := tables.EndorsedCerts.PEM(tx, c.id.node.ID()); ok {
-		c.signer.endorsed.reset([]byte(pem))
-	}
-	c.loadAuthority(tx)
+func (c *certManager) onRollback(to ledger.Seqno) {
+	c.signer.endorsed.rollBack(to)
+	c.authority.rollBack(to)
+	c.serveAuthority()
 }
 
 // onAuthorityApplied serves the authority's certificate for the service. It does not wait for the
 // commit, which opens the application: so no client finds that open without it.
-func (c *certManager) onAuthorityApplied(_ ledger.TxID, w ledger.MapWrites) {
+func (c *certManager) onAuthorityApplied(id ledger.TxID, w ledger.MapWrites) {
 	row, _ := ledger.WriteSet{w}.Single(tables.AuthorityTable)
-	c.setAuthority(row)
+	c.authority.add(id.Seqno, []byte(receipt.AuthorityEndorsement(row)))
+	c.serveAuthority()
 }
 
-// loadAuthority does the same for a state that no hook announced.
-func (c *certManager) loadAuthority(tx *kv.Tx) {
-	row, _ := tx.Map(tables.AuthorityTable).Get(tables.Z8)
-	c.setAuthority(row)
-}
-
-func (c *certManager) setAuthority(row []byte) {
+func (c *certManager) serveAuthority() {
 	c.chain.Lock()
 	defer c.chain.Unlock()
-	if text := receipt.AuthorityEndorsement(row); text != c.chain.authority {
+	if text := string(c.authority.newest()); text != c.chain.authority {
 		c.chain.authority = text
 		c.serveChainLocked()
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // registerHooks registers what the node does when the ledger changes: open a frontend, present
-// another certificate, learn another ledger secret.
+// another certificate, learn another ledger secret. No hook may wait: see kv.Hook.
 func (n *Node) registerHooks() {
 	n.certificates.registerHooks(n.state)
 	n.state.OnCommit(tables.ServiceInfoTable, n.onServiceCommitted)
@@ -50,7 +50,9 @@ func (n *Node) onSnapshotLoaded() {
 		n.rekeys.Applied(ledger.TxID{Seqno: at}, w)
 		n.secrets.MarkFinal()
 	}
-	n.certificates.loadAuthority(tx)
+	if w, _, ok := row(tables.AuthorityTable, ledger.SingleKey); ok {
+		n.certificates.onAuthorityApplied(head, w)
+	}
 	if w, _, ok := row(tables.NodesEndorsedCerts, n.ID()); ok {
 		n.certificates.onApply(head, w)
 		n.certificates.onCommit(head, w)

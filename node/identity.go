@@ -124,7 +124,7 @@ type rootSigner struct {
 	nodeID   string
 	service  *keys.PrivateKey
 	cose     membership.COSESignatures
-	endorsed endorsedCerts
+	endorsed certHistory
 }
 
 // SignNode implements consensus.Signer: the root itself is the digest.

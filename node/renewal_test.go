@@ -136,6 +136,34 @@ func TestRenewalRolledBack(t *testing.T) {
 		"days of the self-signed certificate")
 }
 
+// The hook of a rollback remembers what was served before. It must not read the state.
+func TestTheAuthorityIsRolledBack(t *testing.T) {
+	f := newRenewalFixture(t)
+	certify := func(cert string) {
+		memory.Write(f.state, func(tx *kv.Tx) {
+			tx.Map(tables.AuthorityTable).Put(tables.Z8, []byte(`{"service_cert":"`+cert+`"}`))
+		})
+	}
+	serves := func(want string) {
+		t.Helper()
+		fixture.Equal(t, f.certificates.chain.authority, want)
+	}
+	certify("never committed")
+	f.state.Rollback(0)
+	serves("")
+	certify("first")
+	certify("second")
+	certify("third")
+	memory.Write(f.state, func(tx *kv.Tx) { tx.Map(tables.AuthorityTable).Delete(tables.Z8) })
+	f.state.Commit(2)
+	serves("")
+	f.state.Rollback(3)
+	serves("third")
+	f.state.Rollback(2)
+	serves("second")
+	fixture.Equal(t, len(f.certificates.authority.certs), 1, "certificates kept")
+}
+
 // A root is signed while later transactions are applied. Their certificates are not for it.
 func TestRenewalOvertakesASignature(t *testing.T) {
 	f := newRenewalFixture(t)
