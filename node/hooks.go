@@ -28,6 +28,7 @@ func (n *Node) registerHooks() {
 	n.endpoints.RegisterHooks(n.state)
 	n.cluster.RegisterHooks(n.state, n.history.Stated)
 	n.rekeyer.RegisterHooks(n.state)
+	n.snapshots.RegisterHooks(n.state)
 	n.readiness.RegisterHooks(n.state)
 }
 

@@ -10,11 +10,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
 )
@@ -34,7 +36,11 @@ type draft struct {
 // copying is the part of a Maker that a backup needs.
 type copying struct {
 	copyRequests chan copyRequest
-	lastDue      ledger.Seqno // Maker.Due owns it
+	// requests has the seqnos of the committed requests for snapshots that no Due has passed yet.
+	requests struct {
+		sync.Mutex
+		seqnos []ledger.Seqno
+	}
 	// noGuessUntil is the time since the Maker's start until which only requests get a draft.
 	noGuessUntil atomic.Int64
 
@@ -58,15 +64,32 @@ const (
 	draftCommitTimeout = 2 * time.Second
 	// maxGuessDoublings bounds how often wrong guesses double the cooldown.
 	maxGuessDoublings = 5
+	// maxRequests bounds the requests that are remembered. A node that replays a ledger sees many,
+	// and no Due.
+	maxRequests = 16
 )
+
+// RegisterHooks makes the Maker follow the requests for snapshots, so that Due reads no state.
+func (m *Maker) RegisterHooks(state *kv.Store) {
+	state.OnCommit(tables.SnapshotRequestTable, func(id ledger.TxID, _ ledger.MapWrites) {
+		r := &m.requests
+		r.Lock()
+		defer r.Unlock()
+		if r.seqnos = append(r.seqnos, id.Seqno); len(r.seqnos) > maxRequests {
+			r.seqnos = r.seqnos[1:]
+		}
+	})
+}
 
 // isRequested reports whether the ledger has a request for a snapshot since the last Due. Without
 // one, a backup only guesses that the primary makes the snapshot.
 func (m *Maker) isRequested(d *Due) bool {
-	request, _ := d.State.Map(tables.SnapshotRequestTable).Version([]byte(ledger.SingleKey))
-	before := m.lastDue
-	m.lastDue = d.ID.Seqno
-	return request > before
+	r := &m.requests
+	r.Lock()
+	defer r.Unlock()
+	passed, _ := slices.BinarySearch(r.seqnos, d.ID.Seqno+1)
+	r.seqnos = r.seqnos[passed:]
+	return passed > 0
 }
 
 func (m *Maker) wantsDraft(j *job) bool {

@@ -114,9 +114,11 @@ func TestWhichDraftsABackupKeeps(t *testing.T) {
 	close(s.gate)
 	m := s.maker()
 	m.cfg.Copies = true
+	m.RegisterHooks(s.state)
 	due := func(table string, inCooldown bool, want ...ledger.Seqno) {
 		t.Helper()
 		s.apply(table, ledger.Write{Key: []byte(ledger.SingleKey), Value: []byte("true")})
+		s.state.Commit(s.state.Head().Seqno)
 		m.noGuessUntil.Store(map[bool]int64{true: 1 << 62}[inCooldown])
 		m.Due(s.due(s.state.Head().Seqno, false))
 		m.runQueued(t.Context())
@@ -137,6 +139,30 @@ func TestWhichDraftsABackupKeeps(t *testing.T) {
 	err := m.writeCopy(t.Context(), copyRequest{evidence: snapshot.Evidence{Version: 16}})
 	fixture.Fails(t, err, errNoDraft)
 	fixture.Equal(t, len(m.drafts), 0, "drafts before the newest evidence")
+}
+
+// Consensus may commit further before it reports a Due.
+func TestARequestCountsForTheFirstDueAfterIt(t *testing.T) {
+	s := newService(t)
+	m := s.maker()
+	m.RegisterHooks(s.state)
+	request := func() ledger.Seqno {
+		s.apply(tables.SnapshotRequestTable, ledger.Write{Key: []byte(ledger.SingleKey)})
+		at := s.state.Head().Seqno
+		s.apply("public:t", ledger.Write{})
+		s.apply("public:t", ledger.Write{})
+		s.state.Commit(at + 2)
+		return at
+	}
+	first, second := request(), request()
+	for _, at := range []ledger.Seqno{first - 1, first + 1, first + 2, second + 1, second + 2} {
+		fixture.Equal(t, m.isRequested(&Due{ID: ledger.TxID{Seqno: at}}),
+			at == first+1 || at == second+1, "requested at", at)
+	}
+	for range 2 * maxRequests {
+		request()
+	}
+	fixture.Equal(t, len(m.requests.seqnos), maxRequests, "requests kept")
 }
 
 // Each reading of the state takes a second.

@@ -60,6 +60,7 @@ type Maker struct {
 	start         time.Time
 	wake          chan struct{}
 	next          atomic.Pointer[job] // the newest snapshot that is due
+	leftOut       atomic.Uint64       // the newest one that was replaced there, until it is logged
 	done          atomic.Bool         // true once Run has ended
 	cooldownUntil atomic.Int64        // time since start until which no snapshot by count is begun
 
@@ -97,8 +98,8 @@ func NewMaker(cfg Config) *Maker {
 // nothing but write snapshots.
 const cooldownFactor = 10
 
-// Due asks for a snapshot, and takes over its state. It waits for no snapshot. If several
-// become due while one is being made, only the newest of them is made. One goroutine calls it.
+// Due asks for a snapshot, and takes over its state. It waits for nothing. If several become due
+// while one is being made, only the newest of them is made. One goroutine calls it.
 func (m *Maker) Due(d Due) {
 	j := &job{Due: d, isOwn: m.cfg.Ledger.Leads(d.ID.View), requested: m.isRequested(&d)}
 	if j.isOwn && !d.Forced && m.InCooldown() || !j.isOwn && !m.wantsDraft(j) {
@@ -107,7 +108,7 @@ func (m *Maker) Due(d Due) {
 	}
 	if old := m.next.Swap(j); old != nil {
 		old.State.Release()
-		m.cfg.Log.Info("a snapshot is left out: the one before it is not done, and a newer one is due", "seqno", old.ID.Seqno)
+		m.leftOut.Store(old.ID.Seqno)
 	}
 	select {
 	case m.wake <- struct{}{}:
@@ -149,6 +150,9 @@ func (m *Maker) Run(ctx context.Context) {
 }
 
 func (m *Maker) runQueued(ctx context.Context) {
+	if at := m.leftOut.Swap(0); at != 0 {
+		m.cfg.Log.Info("a snapshot is left out: the one before it is not done, and a newer one is due", "seqno", at)
+	}
 	j := m.next.Swap(nil)
 	if j == nil {
 		return
