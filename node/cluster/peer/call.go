@@ -19,6 +19,7 @@ type connPool struct {
 	slots chan struct{} // one for each call that runs
 	users int           // calls that run or wait; guarded by the manager's lock
 
+	// mu is taken under the manager's lock. So its holder closes no connection, which takes that.
 	mu   sync.Mutex
 	idle []*callConn // the most recently used last
 	mux  *muxConn    // of short calls; nil before the first
@@ -125,17 +126,22 @@ func (m *Manager) acquireSlot(ctx context.Context,
 
 // takeIdle takes an idle connection that still works; nil when there is none.
 func (p *connPool) takeIdle() *callConn {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for len(p.idle) > 0 {
-		c := p.idle[len(p.idle)-1]
-		p.idle = p.idle[:len(p.idle)-1]
-		if !c.isStale() {
+	for {
+		c := p.popIdle()
+		if c == nil || !c.isStale() {
 			return c
 		}
 		c.close()
 	}
-	return nil
+}
+
+func (p *connPool) popIdle() (c *callConn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if n := len(p.idle); n > 0 {
+		c, p.idle = p.idle[n-1], p.idle[:n-1]
+	}
+	return c
 }
 
 func (p *connPool) putIdle(c *callConn) {

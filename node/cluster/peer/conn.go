@@ -78,33 +78,43 @@ func (l *admittedConn) explainError(err error) error {
 func (m *Manager) registerConn(conn *channel.Conn, level Level) (*admittedConn, error) {
 	l := &admittedConn{m: m, conn: conn}
 	l.setLevel(level)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.closed {
+	older, ok := m.addConn(l)
+	if !ok {
 		_ = conn.Close()
 		return nil, ErrClosed
 	}
 	if !l.remote().Dialed {
-		m.enforceConnLimits(l)
+		m.enforceConnLimits(l, older)
+	}
+	return l, nil
+}
+
+// addConn adds a connection unless the manager is closed. It returns those that were accepted from
+// the same node for the same purpose before.
+func (m *Manager) addConn(l *admittedConn) (older []*admittedConn, ok bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.closed {
+		return nil, false
+	}
+	r := l.remote()
+	for other := range m.conns {
+		if o := other.remote(); !o.Dialed && o.NodeID == r.NodeID && o.Purpose == r.Purpose {
+			older = append(older, other)
+		}
 	}
 	m.conns[l] = struct{}{}
-	return l, nil
+	return older, true
 }
 
 // enforceConnLimits bounds the accepted connections of one node: one urgent, one bulk, and a number
 // of calls.
-func (m *Manager) enforceConnLimits(l *admittedConn) {
-	r, calls := l.remote(), 0
-	for other := range m.conns {
-		o := other.remote()
-		if o.Dialed || o.NodeID != r.NodeID || o.Purpose != r.Purpose {
-			continue
-		}
-		if calls++; r.Purpose != purposeCall {
+func (m *Manager) enforceConnLimits(l *admittedConn, older []*admittedConn) {
+	if l.remote().Purpose != purposeCall {
+		for _, other := range older {
 			other.abort(channel.ReasonReplaced)
 		}
-	}
-	if r.Purpose == purposeCall && calls >= m.limits.Serving {
+	} else if len(older) >= m.limits.Serving {
 		l.abort(channel.ReasonBusy)
 	}
 }

@@ -34,6 +34,7 @@ type Manager struct {
 	wg         sync.WaitGroup
 	readmitNow chan struct{} // recheck admission now
 
+	// Heartbeats and the replica's lock wait for mu. So its holder logs nothing, and closes nothing.
 	mu        sync.Mutex
 	closed    bool
 	listeners []net.Listener
@@ -83,13 +84,14 @@ func (m *Manager) goTracked(f func()) bool {
 // Listen accepts connections until Close, which closes the listener.
 func (m *Manager) Listen(l net.Listener) {
 	m.mu.Lock()
-	defer m.mu.Unlock()
 	if m.closed {
+		m.mu.Unlock()
 		_ = l.Close()
 		return
 	}
 	m.listeners = append(m.listeners, l)
 	m.wg.Go(func() { m.acceptLoop(l) })
+	m.mu.Unlock()
 }
 
 // Close ends all connections and waits for every goroutine of the manager,
@@ -98,17 +100,18 @@ func (m *Manager) Close() error {
 	m.mu.Lock()
 	m.closed = true
 	m.cancel()
+	listeners := m.listeners
+	m.listeners = nil
+	m.mu.Unlock()
 	var errs []error
-	for _, l := range m.listeners {
+	for _, l := range listeners {
 		if err := l.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
 			errs = append(errs, err)
 		}
 	}
-	m.listeners = nil
-	for l := range m.conns {
+	for _, l := range m.listConns() {
 		_ = l.conn.Close() // its goroutine removes it
 	}
-	m.mu.Unlock()
 	m.wg.Wait()
 	return errors.Join(errs...)
 }
@@ -116,10 +119,21 @@ func (m *Manager) Close() error {
 // SetPeers replaces the list of peers. Nodes that are no longer in it are cut off, and new ones are
 // dialled. This node's own entry is skipped. Admit is called again for every connection.
 func (m *Manager) SetPeers(list []Address) {
+	for _, l := range m.replacePeers(list) {
+		l.abort(channel.ReasonRetired)
+	}
+	select {
+	case m.readmitNow <- struct{}{}:
+	default: // it will run soon anyway
+	}
+}
+
+// replacePeers returns the Raft connections of the nodes that left the list.
+func (m *Manager) replacePeers(list []Address) (retired []*admittedConn) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed {
-		return
+		return nil
 	}
 	wanted := m.indexByRaftID(list)
 	for id, p := range m.peers {
@@ -128,7 +142,7 @@ func (m *Manager) SetPeers(list []Address) {
 			delete(m.peers, id)
 			delete(m.raftIDs, p.address.NodeID)
 			if !ok || a.NodeID != p.address.NodeID {
-				m.abortRaftConns(p.address.NodeID)
+				retired = append(retired, m.listRaftConns(p.address.NodeID)...)
 			}
 		}
 	}
@@ -138,10 +152,7 @@ func (m *Manager) SetPeers(list []Address) {
 			m.raftIDs[a.NodeID] = id
 		}
 	}
-	select {
-	case m.readmitNow <- struct{}{}:
-	default: // it will run soon anyway
-	}
+	return retired
 }
 
 // indexByRaftID returns the list by Raft id. If two nodes have one Raft id, which cannot be caused
@@ -162,13 +173,14 @@ func (m *Manager) indexByRaftID(list []Address) map[uint64]Address {
 	return out
 }
 
-// abortRaftConns ends the Raft connections of a node that left the list. The caller holds the lock.
-func (m *Manager) abortRaftConns(nodeID string) {
+// listRaftConns returns the Raft connections of a node. The caller holds the lock.
+func (m *Manager) listRaftConns(nodeID string) (list []*admittedConn) {
 	for l := range m.conns {
 		if l.remote().NodeID == nodeID && l.remote().Purpose != purposeCall {
-			l.abort(channel.ReasonRetired)
+			list = append(list, l)
 		}
 	}
+	return list
 }
 
 // raftID returns the Raft id under which a node's messages are delivered. It returns false if that
