@@ -78,17 +78,22 @@ func (x *ProposalIndex) RolledBack(ledger.Seqno) {
 }
 
 // Each visits the current proposals, which may be slightly newer or older than tx. It adds no
-// dependency to tx, which it reads only while the snapshot is not complete.
+// dependency to tx, which it reads only while the snapshot is not complete. Hooks wait for f, so f
+// must not wait for anything.
 func (x *ProposalIndex) Each(tx *kv.Tx, f func(id string, r *IndexedProposal)) {
 	x.mu.Lock()
-	defer x.mu.Unlock()
 	if x.snapshot == nil {
 		x.snapshot = &indexSnapshot{rows: map[string]*IndexedProposal{}, since: x.lastWrite}
 	}
-	rows := x.snapshot.rows
-	if !x.snapshot.complete {
-		rows = x.backfillSnapshot(x.snapshot, tx)
+	s := x.snapshot
+	rows := s.rows
+	if !s.complete {
+		x.mu.Unlock() // hooks must not wait for the disk
+		rows = readIndexedProposals(tx)
+		x.mu.Lock()
+		x.backfillSnapshot(s, rows, tx)
 	}
+	defer x.mu.Unlock()
 	for id, r := range rows {
 		f(id, r)
 	}
@@ -105,24 +110,26 @@ func (x *ProposalIndex) CountOpen(tx *kv.Tx) (n int) {
 	return n
 }
 
-// backfillSnapshot adds the rows written before s began. The caller holds mu, which is
-// released meanwhile, so that hooks do not wait until a whole table is read.
-func (x *ProposalIndex) backfillSnapshot(s *indexSnapshot, tx *kv.Tx) map[string]*IndexedProposal {
-	x.mu.Unlock()
+func readIndexedProposals(tx *kv.Tx) map[string]*IndexedProposal {
 	read := map[string]*IndexedProposal{}
 	tx.Map(tables.ProposalsInfoTable).Glance(func(key, value []byte) bool {
 		read[string(key)] = parseIndexedProposal(value)
 		return true
 	})
-	x.mu.Lock()
+	return read
+}
+
+// backfillSnapshot adds the rows of s to those that tx has read, and makes them the complete
+// snapshot, if tx is recent enough. The caller holds mu.
+func (x *ProposalIndex) backfillSnapshot(s *indexSnapshot, read map[string]*IndexedProposal,
+	tx *kv.Tx) {
 	if x.snapshot != s || s.complete || tx.Snapshot() < s.since || tx.Overtaken() ||
 		tx.Err() != nil {
-		return read // valid for this call only
+		return // the rows are valid for this call only
 	}
 	maps.Copy(read, s.rows)
 	maps.DeleteFunc(read, func(_ string, r *IndexedProposal) bool { return r == nil })
 	s.rows, s.complete = read, true
-	return read
 }
 
 // Ends of an open proposal's row, as native writers and scripts write it. In a JSON text only
