@@ -9,7 +9,8 @@
 // the base.
 //
 // Callers: any number of goroutines run transactions. Exactly one at a time, the holder of the
-// consensus lock, calls Conflicts, Apply, Rollback and Commit.
+// consensus lock, calls Conflicts, Apply, Fill, Rollback, Commit and BeginAt. These never wait for
+// the base, and their hooks must not either: see Hook.
 //
 // Goroutines: one, the flusher ("kv-flusher" in profiles). Store.Start starts it and Store.Close
 // stops it. It owns the write side of the base.

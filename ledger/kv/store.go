@@ -19,6 +19,12 @@ type Options struct {
 }
 
 // Hook is called with the writes of one transaction to one map.
+//
+// Hooks of every kind run under the consensus lock, so ticks and requests wait for them. A hook
+// works with its arguments and its own memory, and wakes a goroutine for anything else. It must
+// not read the state, which may be on a disk, use a file or a connection, log, or wait for a
+// channel. Nor may it take a mutex whose other holders do any of that. What it needs after a
+// rollback it must remember. TestNothingWaitsUnderTheReplicasLock in tests/lint checks this.
 type Hook func(id ledger.TxID, w ledger.MapWrites)
 
 // Store is the layered state: overlay, cache, base.
@@ -159,12 +165,13 @@ func (s *Store) OnCommit(mapName string, f func(id ledger.TxID, w ledger.MapWrit
 }
 
 // OnEveryCommit registers a function that Commit calls for each transaction, in seqno
-// order. It must be quick, and must not keep the values.
+// order. It must not keep the values. See Hook for what else it must not do.
 func (s *Store) OnEveryCommit(f func(id ledger.TxID, ws ledger.WriteSet)) {
 	s.committedHooks = append(s.committedHooks, f)
 }
 
-// OnRollback registers a function that Rollback calls with the new last seqno.
+// OnRollback registers a function that Rollback calls with the new last seqno. See Hook for what it
+// must not do.
 func (s *Store) OnRollback(f func(to ledger.Seqno)) {
 	s.rollbackHooks = append(s.rollbackHooks, f)
 }
