@@ -67,7 +67,8 @@ func loadCallGraph(t *testing.T, pattern string) *callGraph {
 		buffered: map[types.Object]bool{},
 		info: &types.Info{
 			Types: map[ast.Expr]types.TypeAndValue{}, Defs: map[*ast.Ident]types.Object{},
-			Uses: map[*ast.Ident]types.Object{}, Selections: map[*ast.SelectorExpr]*types.Selection{},
+			Uses:       map[*ast.Ident]types.Object{},
+			Selections: map[*ast.SelectorExpr]*types.Selection{},
 		},
 	}
 	files := g.typeCheck(t, pattern)
@@ -153,7 +154,8 @@ func (g *callGraph) function(f *types.Func) *vertex {
 	}
 	name := f.Name()
 	if r := f.Signature().Recv(); r != nil {
-		name = strings.TrimPrefix(types.TypeString(r.Type(), (*types.Package).Name), "*") + "." + name
+		receiver := types.TypeString(r.Type(), (*types.Package).Name)
+		name = strings.TrimPrefix(receiver, "*") + "." + name
 	} else {
 		name = f.Pkg().Name() + "." + name
 	}

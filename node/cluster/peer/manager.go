@@ -34,7 +34,7 @@ type Manager struct {
 	wg         sync.WaitGroup
 	readmitNow chan struct{} // recheck admission now
 
-	// Heartbeats and the replica's lock wait for mu. So its holder logs nothing, and closes nothing.
+	// Heartbeats and the replica's lock wait for mu. So its holder logs and closes nothing.
 	mu        sync.Mutex
 	closed    bool
 	listeners []net.Listener
