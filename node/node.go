@@ -101,8 +101,8 @@ type Node struct {
 	server    *server.Server
 	measured  endpoints.LedgerMetrics
 	// disks watches the free space of the disks, and says whose writes to refuse.
-	disks        *capacity.Monitor
-	folderProbes folderProbes
+	disks *capacity.Monitor
+	work  workMonitor
 	// recovery is this node's part in the recovery of a service.
 	recovery *recovery.Recovery
 	// secretSealer seals ledger secrets for this machine; nil if that is not configured.

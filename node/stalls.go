@@ -8,23 +8,51 @@ import (
 
 	"concordat/consensus"
 	"concordat/consensus/health"
+	"concordat/ledger"
 	"concordat/ledger/base/retry"
 	"concordat/node/capacity"
 	"concordat/node/outputs"
 )
 
-// folderProbeInterval is the time between two probes of a folder.
-const folderProbeInterval = time.Second
+const (
+	// folderProbeInterval is the time between two probes of a folder.
+	folderProbeInterval = time.Second
+	// snapshotGrace is how long a snapshot in a working folder may keep writers waiting before the
+	// flush begins to age. The other nodes make the same snapshot, and are seldom better off.
+	snapshotGrace = time.Minute
+)
 
-// folderProbes find a frozen file system while the node has nothing to write there. An idle node
-// would otherwise count for the quorum until the next write.
-type folderProbes struct{ ledger, state consensus.Stopwatch }
+// workMonitor has the ages of the work that consensus does not see.
+type workMonitor struct {
+	// The probes find a frozen file system while the node has nothing to write there. An idle node
+	// would otherwise count for the quorum until the next write.
+	ledgerProbe, stateProbe, snapshotsProbe consensus.Stopwatch
+	heldFlush                               heldFlush // owned by the goroutine of ticks
+}
 
-// startFolderProbes probes the folders of the ledger and of the state until the node ends.
+// heldFlush notices that writers wait for a flush that stands still. No operation of the state's
+// disk runs then if a snapshot holds the flush back.
+type heldFlush struct {
+	flushed ledger.Seqno
+	since   time.Time
+}
+
+// age returns the age of the flush. Only a folder of snapshots that is frozen makes it age at once.
+func (h *heldFlush) age(now time.Time, writersWait bool, flushed ledger.Seqno,
+	snapshotsFrozenFor time.Duration) time.Duration {
+	if !writersWait || flushed != h.flushed || h.since.IsZero() {
+		h.flushed, h.since = flushed, now
+	}
+	waited := now.Sub(h.since)
+	return max(min(waited, snapshotsFrozenFor), waited-snapshotGrace)
+}
+
+// startFolderProbes probes the node's folders until the node ends.
 func (n *Node) startFolderProbes() {
 	for watch, dir := range map[*consensus.Stopwatch]string{
-		&n.folderProbes.ledger: n.opts.resolvePath(n.opts.Config.Ledger.Directory),
-		&n.folderProbes.state:  n.opts.stateDir(""),
+		&n.work.ledgerProbe:    n.opts.resolvePath(n.opts.Config.Ledger.Directory),
+		&n.work.stateProbe:     n.opts.stateDir(""),
+		&n.work.snapshotsProbe: n.opts.snapshotDirs()[0],
 	} {
 		if dir == "" {
 			continue
@@ -32,19 +60,21 @@ func (n *Node) startFolderProbes() {
 		// To remove a file that is not there changes nothing, and waits for a frozen file system as
 		// a write does.
 		probe := func() { _ = os.Remove(filepath.Join(dir, ".concordat-probe")) }
-		n.goBackground(func(ctx context.Context) {
-			retry.Every(ctx, folderProbeInterval, func(context.Context) { watch.Time(probe) })
-		})
+		// A stop does not wait for this goroutine, which uses nothing that the stop closes.
+		go retry.Every(n.ctx, folderProbeInterval, func(context.Context) { watch.Time(probe) })
 	}
 }
 
 // workAges implements consensus.Config.Ages.
 func (n *Node) workAges() (ages health.Ages) {
-	ages[health.Disk] = n.folderProbes.ledger.Age()
-	ages[health.Flush] = n.folderProbes.state.Age()
+	w := &n.work
+	ages[health.Disk], ages[health.Flush] = w.ledgerProbe.Age(), w.stateProbe.Age()
 	// At the reserve the flush waits for space on purpose, and members must still vote.
-	if n.disks.Status().State < capacity.Reserve {
-		ages[health.Flush] = max(ages[health.Flush], n.state.OldestDiskOperation())
+	hasSpace := n.disks.Status().State < capacity.Reserve
+	held := w.heldFlush.age(time.Now(), hasSpace && n.budget.IsUnflushedNearlyFull(),
+		n.state.Backlog().Flushed, w.snapshotsProbe.Age())
+	if hasSpace {
+		ages[health.Flush] = max(ages[health.Flush], n.state.OldestDiskOperation(), held)
 	}
 	ages[health.Log] = outputs.LogBelow(n.opts.Log).StallAge()
 	return ages

@@ -49,6 +49,13 @@ func (b *Budget) FlushLags() bool {
 	return now.OverlayBytes-now.UncommittedBytes > b.Plan.Unflushed
 }
 
+// IsUnflushedNearlyFull reports whether committed writes leave so little of their share that
+// writers on a primary wait for the flush.
+func (b *Budget) IsUnflushedNearlyFull() bool {
+	now := b.stateBacklog()
+	return now.OverlayBytes-now.UncommittedBytes > b.Plan.Unflushed-b.Plan.Unflushed/8
+}
+
 // HasRoomForVotes reports whether a backup whose flush waits for disk space may still take entries.
 // Users may have filled the share by then, so members get as much again.
 func (b *Budget) HasRoomForVotes() bool {
