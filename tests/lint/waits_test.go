@@ -21,9 +21,10 @@ const replicaLock = "consensus.Replica.lock"
 
 // computing lists the foreign packages, with those below them, that do no I/O and wait for nothing.
 var computing = []string{
-	"bytes", "cmp", "context", "crypto", "encoding", "errors", "fmt", "hash", "iter", "maps", "math",
-	"reflect", "runtime", "slices", "sort", "strconv", "strings", "sync", "time", "unicode",
-	"net/netip", "github.com/fxamacker/cbor/v2", "go.etcd.io/raft/v3", "google.golang.org/protobuf",
+	"bytes", "cmp", "container", "context", "crypto", "encoding", "errors", "fmt", "hash", "iter",
+	"maps", "math", "reflect", "runtime", "slices", "sort", "strconv", "strings", "sync", "time",
+	"unicode", "net/netip", "github.com/fxamacker/cbor/v2", "go.etcd.io/raft/v3",
+	"google.golang.org/protobuf",
 }
 
 // waiting has the beginnings of the names of functions that wait all the same, and of those that
