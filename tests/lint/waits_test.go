@@ -37,7 +37,9 @@ var waiting = []string{
 // reviewed lists the functions that are not looked into, and why they delay nothing.
 var reviewed = map[string]string{
 	"consensus.Replica.stopOnBrokenInvariant": "it unlocks first, and the replica has ended",
-	"keys.newSerial": "its reader is the kernel's source of random bytes",
+	"keys.newSerial":      "its reader is the kernel's source of random bytes",
+	"slog.Logger.Handler": "it returns a field",
+	"slog.Level.String":   "it formats a number",
 }
 
 // The rule is at kv.Hook. A failure shows one chain of calls. If that cannot happen because two
@@ -128,6 +130,9 @@ func findWaits(roots []*vertex) (chains [][]string, from map[*vertex]*vertex) {
 	start := &vertex{next: roots}
 	for queue := []*vertex{start}; len(queue) > 0; queue = queue[1:] {
 		v := queue[0]
+		if reviewed[v.name] != "" {
+			continue
+		}
 		if v.waits() {
 			var chain []string
 			for at := v; at != start; at = from[at] {
@@ -137,7 +142,7 @@ func findWaits(roots []*vertex) (chains [][]string, from map[*vertex]*vertex) {
 			continue
 		}
 		for _, next := range v.next {
-			if from[next] == nil && reviewed[v.name] == "" {
+			if from[next] == nil {
 				from[next], queue = v, append(queue, next)
 			}
 		}
