@@ -77,8 +77,9 @@ func TestEachKindOfWaitIsFound(t *testing.T) {
 	g := loadCallGraph(t, "./tests/lint/testdata/waits")
 	for name, want := range map[string]string{
 		"hookReadsFile": "os.Stat", "interfaceLogs": "slog.Info", "fieldSleeps": "time.Sleep",
-		"resultSleeps": "time.Sleep", "callbackSleeps": "time.Sleep", "deferredSleeps": "time.Sleep",
-		"sends": "a channel", "receives": "a channel", "selects": "a channel",
+		"resultSleeps": "time.Sleep", "callbackSleeps": "time.Sleep",
+		"deferredSleeps": "time.Sleep",
+		"sends":          "a channel", "receives": "a channel", "selects": "a channel",
 		"locksWhatOthersHold": "os.Remove", "locksEmbedded": "os.Getwd",
 		"locksWhatOthersRelease": "", "wakes": "", "replies": "", "startsGoroutines": "",
 	} {
