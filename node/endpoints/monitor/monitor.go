@@ -43,11 +43,12 @@ type Node interface {
 	LastSigned() ledger.Seqno
 	Sessions() server.Metrics
 	Disks() capacity.Status
+	Health() operator.Health
 	// PeerTraffic has the counters of the channels to other nodes.
 	PeerTraffic() peer.Metrics
 	// Certificates are those that this node watches.
 	Certificates() []certs.Certificate
-	// Seen tells which nodes the primary heard lately. It and the methods below are only asked for
+	// Seen tells which nodes are heard and keep up. It and the methods below are only asked for
 	// once the node has a ledger.
 	Seen() preview.Nodes
 	Standing() membership.ConsensusStatus
@@ -245,8 +246,8 @@ func peerSeries(f func(*scrapeState, *membership.PeerProgress) float64) sampleRe
 }
 
 func peerLag(r *scrapeState, p *membership.PeerProgress) float64 {
-	committed := r.ledger.Committed().Seqno
-	return float64(committed - min(committed, p.Seqno))
+	last := r.ledger.Last().Seqno
+	return float64(last - min(last, p.Seqno))
 }
 
 func peerSilence(_ *scrapeState, p *membership.PeerProgress) float64 { return p.Silent.Seconds() }

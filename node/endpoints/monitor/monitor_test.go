@@ -15,6 +15,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
+	"concordat/consensus/core"
+	"concordat/consensus/health"
 	"concordat/governance/certs"
 	"concordat/governance/preview"
 	"concordat/governance/tables"
@@ -87,8 +89,20 @@ func (fakeNode) Certificates() []certs.Certificate {
 func (fakeNode) Standing() membership.ConsensusStatus {
 	return membership.ConsensusStatus{
 		View: 2, Leadership: membership.Leader, Voters: ids, Peers: []membership.PeerProgress{
-			{NodeID: ids[1], Seqno: 1}, {NodeID: ids[2], Silent: 90 * time.Second},
+			{NodeID: ids[1], Seqno: 1, Report: stalled(health.Log)},
+			{NodeID: ids[2], Silent: 90 * time.Second, Report: stalled(health.Replication)},
 		},
+		Health: core.Health{Timeout: 5 * time.Second},
+	}
+}
+
+func stalled(part health.Part) health.Report {
+	return health.Report{Stall: health.Stall{Part: part, Age: time.Minute}, Standby: true}
+}
+
+func (fakeNode) Health() operator.Health {
+	return operator.Health{
+		Report: stalled(health.Log), CommitWait: 9 * time.Second, CommitTimeout: 6 * time.Second,
 	}
 }
 
@@ -102,6 +116,11 @@ func (c memLedger) CanReplicate() bool     { return true }
 func (c memLedger) View() ledger.View      { return 2 }
 func (c memLedger) Last() ledger.TxID      { return c.Head() }
 func (c memLedger) Committed() ledger.TxID { return c.Head() }
+
+// stuckLedger has committed none of its transactions.
+type stuckLedger struct{ memLedger }
+
+func (stuckLedger) Committed() ledger.TxID { return ledger.TxID{} }
 
 func newMemLedger(t *testing.T) memLedger {
 	store := kv.NewMemory()
@@ -171,7 +190,7 @@ func (fakeNode) StateSizes() kv.Stats {
 }
 
 func TestSeriesOfAPrimary(t *testing.T) {
-	text := scrape(t, newMemLedger(t))
+	text := scrape(t, stuckLedger{newMemLedger(t)})
 	for _, want := range []string{
 		`build_info{go_version="go`, `node_state{state="PartOfNetwork"} 1`,
 		`node_owner{host="host0.example",owner="bank0"} 1`,
@@ -181,7 +200,10 @@ func TestSeriesOfAPrimary(t *testing.T) {
 		`consensus_peer_lag_transactions{peer="host1.example"} 0`,
 		`consensus_peer_lag_transactions{peer="host2.example"} 1`,
 		`consensus_peer_silence_seconds{peer="host2.example"} 90`,
-		"ledger_appended_seqno 1", "ledger_committed_seqno 1", "ledger_signed_seqno 1",
+		`consensus_peer_stalled_seconds{part="log",peer="host1.example"} 60`,
+		`node_stalled_seconds{part="log"} 60`, "consensus_standby 1",
+		"consensus_commit_wait_seconds 9", "consensus_commit_timeout_seconds 6",
+		"ledger_appended_seqno 1", "ledger_committed_seqno 0", "ledger_signed_seqno 1",
 		"ledger_commit_duration_seconds_count 1", "ledger_sync_duration_seconds_count 1",
 		"ledger_written_bytes_total 100", "ledger_free_bytes 1000", `state_bytes{place="newest"} 7`,
 		"state_disk_operation_age_seconds 60", "state_slow_disk_operations_total 2",
@@ -209,6 +231,9 @@ func TestSeriesOfAPrimary(t *testing.T) {
 		if !strings.Contains(text, "\n"+seriesPrefix+want) {
 			t.Errorf("there is no %s%s", seriesPrefix, want)
 		}
+	}
+	if strings.Contains(text, `part="replication"`) {
+		t.Error("a silent node counts as stuck")
 	}
 	for _, id := range ids {
 		if strings.Contains(text, id) {

@@ -21,6 +21,7 @@ var seriesTable = []seriesSpec{
 	{"build_info", "version,go_version,platform", "What runs here; always 1.", buildInfo},
 	{"node_state", "state", "1 for the state that the node is in, 0 for the others.", nodeState},
 	{"node_owner", "owner,host", "The organisation that runs this node, and the node's host for other nodes; 1 if the ledger has its record.", nodeOwner},
+	{"node_stalled_seconds", "part", "Age of the oldest unfinished work in a part of this node that is stuck; only while one is.", ownStall},
 	{"service_open", "", "Whether users are served.", boolSeries(func(r *scrapeState) bool { return r.Node.Ready("app") })},
 	{"service_recoveries", "", "How often the service was recovered; only while users are served.", recoveryCount},
 
@@ -29,9 +30,13 @@ var seriesTable = []seriesSpec{
 	{"consensus_view", "", "The view of consensus.", ledgerSeries(func(r *scrapeState) uint64 { return r.standing.View })},
 	{"consensus_primary_changes_total", "", "Primaries that this node has seen come.", numberSeries(func(r *scrapeState) uint64 { return r.Ledger.Primaries.Load() })},
 	{"consensus_voters", "", "Nodes that vote.", ledgerSeries(func(r *scrapeState) uint64 { return uint64(len(r.standing.Voters)) })},
-	{"consensus_voters_alive", "", "Nodes that vote and were heard lately; only on the primary.", votersAlive},
-	{"consensus_peer_lag_transactions", "peer", "Committed transactions that another node lacks, by its host; only on the primary.", peerSeries(peerLag)},
+	{"consensus_voters_alive", "", "Nodes that vote, were heard lately, and keep up; only on the primary.", votersAlive},
+	{"consensus_peer_lag_transactions", "peer", "Transactions of the primary that another node lacks, by its host; only on the primary.", peerSeries(peerLag)},
 	{"consensus_peer_silence_seconds", "peer", "Time since another node was heard, by its host; only on the primary.", peerSeries(peerSilence)},
+	{"consensus_peer_stalled_seconds", "peer,part", "Age of the oldest unfinished work in a stuck part of another node that is heard, by its host; only on the primary.", peerStalls},
+	{"consensus_commit_wait_seconds", "", "Age of the oldest write that is not committed, or the wait of a recent commit if that is longer; only on the primary.", commitSeries(func(h operator.Health) float64 { return h.CommitWait.Seconds() })},
+	{"consensus_commit_timeout_seconds", "", "The wait above which writes are late; only on the primary.", commitSeries(func(h operator.Health) float64 { return h.CommitTimeout.Seconds() })},
+	{"consensus_standby", "", "Whether the operator keeps this node from leading.", boolSeries(func(r *scrapeState) bool { return r.Node.Health().Standby })},
 
 	{"ledger_appended_seqno", "", "The newest transaction.", ledgerSeries(func(r *scrapeState) uint64 { return r.ledger.Last().Seqno })},
 	{"ledger_committed_seqno", "", "The newest committed transaction.", ledgerSeries(func(r *scrapeState) uint64 { return r.ledger.Committed().Seqno })},
