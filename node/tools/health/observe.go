@@ -150,6 +150,18 @@ type source struct {
 
 // Observe collects the facts. It fails only if the target is malformed.
 func Observe(ctx context.Context, t Target) (*Facts, error) {
+	f, err := observeOnce(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	if e, ok := errors.AsType[*client.ServiceError](f.Fault); ok &&
+		e.Code == "SessionConsistencyLost" { // an election has outdated the first responses
+		return observeOnce(ctx, t)
+	}
+	return f, nil
+}
+
+func observeOnce(ctx context.Context, t Target) (*Facts, error) {
 	var sources []source
 	for _, url := range t.URLs {
 		c, err := client.New(client.Options{URL: url, ServiceCert: t.ServiceCert})
@@ -219,7 +231,7 @@ func (s source) fetchVerified(ctx context.Context) error {
 // connectAnew returns a client whose reads the node serves itself. On a connection that has needed
 // the primary once, a backup forwards them.
 func (s source) connectAnew() *client.Client {
-	c, _ := client.New(client.Options{URL: s.url, ServiceCert: s.ServiceCert}) // as in Observe
+	c, _ := client.New(client.Options{URL: s.url, ServiceCert: s.ServiceCert}) // as in observeOnce
 	return c
 }
 

@@ -164,7 +164,8 @@ func (f *Facts) Works(p *Progress) bool {
 func (s *Summary) judgeProgress(f *Facts) string {
 	var parts []string
 	if c := &f.Commits; c.areLate() {
-		parts = append(parts, "writes wait "+formatMillis(c.WaitMillis)+" for their commit")
+		parts = append(parts,
+			fmt.Sprintf("writes wait %s for their commit", formatMillis(c.WaitMillis)))
 	}
 	names := f.Owners()
 	for _, found := range f.listFindings() {

@@ -199,3 +199,16 @@ func TestAStallOutranksTheDetailsThatItHoldsUp(t *testing.T) {
 	}))
 	fixture.Contains(t, s.Service, "open, but alice's node aaaaaaaa… is stuck (flush)")
 }
+
+func TestAnElectionBetweenTwoRequestsBlamesNobody(t *testing.T) {
+	var hasElected atomic.Bool
+	node := serveNode(bob, nil)
+	s := observeNodes(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/node/network/lag" && !hasElected.Swap(true) {
+			http.Error(w, `{"error":{"code":"SessionConsistencyLost"}}`, 500)
+			return
+		}
+		node(w, r)
+	})
+	fixture.Contains(t, s.Service, "all is well")
+}
