@@ -19,8 +19,14 @@ func (h *handlers) consensusEndpoints() []frontend.Endpoint {
 		getEndpoint("/config", never, noTx, h.getConfig),
 		getEndpoint("/consensus", never, noTx, h.getConsensus),
 		// Beyond CCF.
-		getEndpoint("/health", never, noTx, h.getHealth),
-		{Verb: http.MethodPost, Path: "/health:probe", Mode: noTx, Forwarding: never, Handler: h.runProbe},
+		{
+			Verb: http.MethodGet, Path: "/health", Mode: noTx, Forwarding: never,
+			OutlastsView: true, Handler: h.getHealth,
+		},
+		{
+			Verb: http.MethodPost, Path: "/health:probe", Mode: noTx, Forwarding: never,
+			OutlastsView: true, Handler: h.runProbe,
+		},
 		// Beyond CCF. Only the primary knows the progress of the others.
 		{
 			Verb: http.MethodGet, Path: "/network/lag", Mode: frontend.ReadOnly,

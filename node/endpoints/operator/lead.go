@@ -26,7 +26,7 @@ func (h *handlers) leadEndpoints() []frontend.Endpoint {
 		return frontend.Endpoint{
 			Verb: verb, Path: path, Mode: frontend.NoTx, Forwarding: frontend.ForwardNever,
 			Auth: []frontend.Policy{operatorPolicy{h.Node}}, Handler: handler,
-			Authorize: h.checkServing,
+			Authorize: h.checkServing, OutlastsView: true,
 		}
 	}
 	return []frontend.Endpoint{

@@ -86,6 +86,8 @@ type Endpoint struct {
 	// NeedsRoot opens the transaction together with the Merkle root over exactly its snapshot
 	// (Context.Root): proposal ids are derived from it.
 	NeedsRoot bool
+	// OutlastsView keeps the response after an election. It must say nothing of the ledger.
+	OutlastsView bool
 	// Hidden keeps the endpoint out of the OpenAPI document.
 	Hidden bool
 	Doc    *Doc

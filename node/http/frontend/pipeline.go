@@ -351,8 +351,8 @@ func (c *Context) pinView() {
 // the client saw before may be lost.
 func (c *Context) checkSessionConsistency() error {
 	l := c.Ledger()
-	if l == nil || c.Endpoint != nil && c.Endpoint.servesEvents { // those are committed
-		return nil
+	if e := c.Endpoint; l == nil || e != nil && (e.servesEvents || e.OutlastsView) {
+		return nil // events are committed
 	}
 	view := l.View()
 	if was := c.Session.View; was != 0 && view != 0 && was != view { // 0: there is no primary now

@@ -38,7 +38,8 @@ func (a *app) nodeCmd() *cobra.Command {
 		"how long to wait for the file to appear")
 	c.Flags().BoolVar(&f.Check, "check", false,
 		"only check the configuration, not the files that it names")
-	c.AddCommand(operate.ReplaceCommand(a.App), operate.MoveCommand(a.App))
+	c.AddCommand(operate.ReplaceCommand(a.App), operate.MoveCommand(a.App),
+		operate.HandOverCommand(a.App), operate.StandbyCommand(a.App))
 	return c
 }
 
