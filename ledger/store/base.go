@@ -109,7 +109,7 @@ func (b *Base) pebbleOptions(o Options, fs vfs.FS) *pebble.Options {
 		MaxOpenFiles:                maxOpenFiles,
 		L0CompactionThreshold:       maxL0Tables,
 		MaxManifestFileSize:         maxManifestBytes,
-		// WriteDelay slows a writer long before. Loading a snapshot, which nobody reads yet, goes on.
+		// WriteDelay slows the flusher long before. It spares the loading of a snapshot.
 		L0StopWritesThreshold: 1000,
 		Logger:                silentLogger{b},
 		EventListener: &pebble.EventListener{

@@ -106,7 +106,8 @@ func TestAStalledWriterShows(t *testing.T) {
 		written <- err
 	}()
 	poll(func() bool {
-		return b.waits.lastStallBegan.Load() != 0 && other.OldestDiskOperation() > 20*time.Millisecond
+		return b.waits.lastStallBegan.Load() != 0 &&
+			other.OldestDiskOperation() > 20*time.Millisecond
 	})
 	fixture.Equal(t, b.Gauges().OldestDiskOperation > 0, true, "the gauges of a stalled base")
 	close(thaw)

@@ -59,7 +59,8 @@ func (b *Base) OldestDiskOperation() time.Duration { return b.disk.oldestOperati
 func (b *Base) Gauges() kv.BaseGauges {
 	g := kv.BaseGauges{
 		OldestDiskOperation: b.disk.oldestOperation(), SlowDiskOperations: b.disk.slowOperations(),
-		Paused: time.Duration(b.waits.paused.Load()), Stalled: time.Duration(b.waits.stalled.Load()),
+		Paused:  time.Duration(b.waits.paused.Load()),
+		Stalled: time.Duration(b.waits.stalled.Load()),
 	}
 	if b.firstFailure() == nil {
 		m := b.db.Metrics()

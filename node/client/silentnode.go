@@ -22,7 +22,8 @@ func (c *Client) sendUnlessSilent(ctx context.Context, base string, r *request) 
 
 // hasSlowHandshake reports whether a connection may wait for a person who types a PIN.
 func (c *Client) hasSlowHandshake() bool {
-	return slices.ContainsFunc(c.transport.TLSClientConfig.Certificates, func(id tls.Certificate) bool {
+	identities := c.transport.TLSClientConfig.Certificates
+	return slices.ContainsFunc(identities, func(id tls.Certificate) bool {
 		_, isInVault := id.PrivateKey.(vaultKey)
 		return isInVault
 	})

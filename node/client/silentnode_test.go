@@ -24,7 +24,8 @@ func TestASilentNodeIsPassedOverSoon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, began := clientOver(t, &halfDead{}, Options{}), time.Now()
 		_, err := c.Do(t.Context(), "POST", "/gov/x", nil, []byte{1})
-		fixture.Equal(t, err != nil && time.Since(began) >= silenceTimeout, true, "the only node", err)
+		fixture.Equal(t, err != nil && time.Since(began) >= silenceTimeout, true,
+			"the only node", err)
 
 		fixture.Check(t, c.parseAndAddURL("https://b.invalid"))
 		began = time.Now()

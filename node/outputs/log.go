@@ -20,8 +20,8 @@ const (
 	// maxBatchDelay bounds the time for which a line about a request waits for others. The first
 	// line after that long does not wait.
 	maxBatchDelay = 20 * time.Millisecond
-	// maxWriteBytes is what a pipe takes in one piece. So the lines of programs that share a pipe do
-	// not mix, unless one is longer.
+	// maxWriteBytes is what a pipe takes in one piece. So the lines of programs that share a pipe
+	// do not mix, unless one is longer.
 	maxWriteBytes = 4 << 10
 	// maxPendingBytes bounds the waiting lines. Those about requests get only half of it.
 	maxPendingBytes = 2 << 20
@@ -31,8 +31,8 @@ const (
 	// whether the log works again, and that may not come for hours.
 	failureMemory = time.Minute
 
-	// Flush waits in rounds of flushStallTimeout, and gives up after one in which no write ends. For
-	// the last round it keeps only the last lastWordsBytes.
+	// Flush waits in rounds of flushStallTimeout, and gives up after one in which no write ends.
+	// For the last round it keeps only the last lastWordsBytes.
 	flushStallTimeout = 2 * time.Second
 	flushRounds       = 3
 	lastWordsBytes    = maxWriteBytes

@@ -268,7 +268,8 @@ func TestLinesAreThoseOfSlog(t *testing.T) {
 		}
 		want.Reset()
 		got.Reset()
-		fixture.Check(t, errors.Join(reference.Handle(OfRequest, record), h.Handle(OfRequest, record)))
+		fixture.Check(t, errors.Join(reference.Handle(OfRequest, record),
+			h.Handle(OfRequest, record)))
 		book.Flush()
 		if got.String() != want.String() {
 			t.Fatalf("got  %swant %s", got.String(), want.String())

@@ -61,7 +61,7 @@ type Config struct {
 	// OnPending is called each time that a node answers that the service knows this node, but
 	// members do not trust it yet. target is the node that answered.
 	OnPending func(target string)
-	// OnNodes, if set, then gets the addresses of the service's other nodes. It must not change them.
+	// OnNodes, if set, then gets the addresses of the other nodes. It must not change them.
 	OnNodes func(addresses []string)
 }
 

@@ -7,7 +7,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-// Earlier releases set no limit and logged each request, and some of them bound the published names.
+// Earlier releases set no limit and logged each request. Some of them bound the published names.
 func TestOnlyANewFolderLimitsItsSnapshots(t *testing.T) {
 	alice, _, _ := people(t)
 	f, c := &Folder{dir: t.TempDir(), Card: &alice.Card}, newCharter(t)
