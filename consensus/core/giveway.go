@@ -81,12 +81,15 @@ func (c *Core) reliefSuccessor() uint64 {
 }
 
 // giveWay tries a transfer, which loses no transaction, and steps down if that does not succeed
-// soon. A transfer needs signatures and the link, so a stall of those leaves it no time.
+// soon. A transfer needs the processor, signatures and the link, so a stall of those leaves it no
+// time.
 func (c *Core) giveWay(successor uint64) {
 	l, now := &c.lead, c.health.clock.Now
 	if l.givingWayFor == 0 {
 		l.givingWayFor, l.stepDownAt = c.health.own.Stall.Part, now
-		if l.givingWayFor != health.Signing && l.givingWayFor != health.Link {
+		switch l.givingWayFor {
+		case health.Processor, health.Signing, health.Link:
+		default:
 			l.stepDownAt += c.cfg.StallTimeout / 2
 			c.Transfer(successor)
 		}
@@ -109,6 +112,22 @@ func (c *Core) stepDown(successor uint64) {
 		Term: proto.Uint64(c.leadTerm + 1),
 	})
 	c.processReady()
+}
+
+// transferContext marks the requests for votes of a node that its leader has asked to campaign.
+const transferContext = "CampaignTransfer"
+
+// outbidSuccessor lets this node stand at once if it has just refused its vote to a successor,
+// whose log is shorter. A leader that steps down has not waited to learn whose log is the longest.
+func (c *Core) outbidSuccessor(m *Message) {
+	if m.GetType() != raftpb.MsgVote || string(m.GetContext()) != transferContext {
+		return
+	}
+	s := c.rawNode.BasicStatus()
+	if s.GetTerm() == m.GetTerm() && s.RaftState == raft.StateFollower && s.GetVote() == raft.None &&
+		s.Lead == raft.None && c.mayStand() {
+		_ = c.rawNode.Campaign() // as in Campaign
+	}
 }
 
 // endLead records that this node has stopped leading.

@@ -122,6 +122,31 @@ func TestOnePauseOfTheProcessIsNoStall(t *testing.T) {
 	n.expectStall(1, 1, 0)
 }
 
+// Its heartbeats come just often enough to keep the others from an election.
+func TestAStarvedPrimaryStepsDownAtItsSecondLateTick(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.nodes[1].held["sign"] = true // a transfer would wait for this
+	n.write(1, 1)
+	n.pass(1)
+	for _, want := range []uint64{1, 2} {
+		n.nodes[1].now += StallTimeout * 3 / 4
+		n.pass(1)
+		fixture.Equal(t, n.leader(), want, "the primary")
+	}
+}
+
+func TestANodeWithALongerLogThanTheSuccessorStandsAtOnce(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.pass(1)
+	n.cut[[2]uint64{1, 2}], n.cut[[2]uint64{3, 1}] = true, true // the primary learns of no difference
+	n.write(1, 1)
+	n.run()
+	n.cut[[2]uint64{1, 2}], n.cut[[2]uint64{2, 1}] = false, true
+	n.nodes[1].core.stepDown(2)
+	n.run()
+	fixture.Equal(t, n.leader(), 3, "the primary, before any tick")
+}
+
 func TestASickPrimaryStaysIfTheOthersAreNoQuorum(t *testing.T) {
 	n := nodesAfterFirstWrite(t, 3, nil)
 	n.partitionNode(3)

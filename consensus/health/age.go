@@ -48,7 +48,8 @@ type Clock struct {
 // ticksPerTimeout is that pace. It is less than half of any that a configuration can set.
 const ticksPerTimeout = 12
 
-// Tick advances the clock, and returns the step and the age of the part Processor.
+// Tick advances the clock, and returns the step and the age of the part Processor. One gap of any
+// length is no stall, but two long ones are: a starved process may not get a third tick in time.
 func (c *Clock) Tick(now, timeout time.Duration) (step, tickAge time.Duration) {
 	var gap time.Duration
 	if c.hasTick {
@@ -57,7 +58,7 @@ func (c *Clock) Tick(now, timeout time.Duration) (step, tickAge time.Duration) {
 	c.lastTick, c.hasTick = now, true
 	step = min(gap, timeout/4)
 	c.Now += step
-	c.tickAge = min(max(c.tickAge+min(gap, timeout/2)-timeout/ticksPerTimeout, 0), 2*timeout)
+	c.tickAge = min(max(c.tickAge+min(gap, timeout)-timeout/ticksPerTimeout, 0), 2*timeout)
 	return step, c.tickAge
 }
 
