@@ -18,7 +18,7 @@ type Service interface {
 // so one that hangs at the sick server does not hide that others commit.
 const (
 	smallInterval, smallSize = 100 * time.Millisecond, 256
-	largeInterval, largeSize = 50 * time.Millisecond, 16_000
+	largeInterval, largeSize = time.Second, 900_000
 	readInterval             = 25 * time.Millisecond
 	requestTimeout           = 20 * time.Second
 )

@@ -14,10 +14,12 @@ type Fault struct {
 	needsBytes, needsLogLines bool
 }
 
-// The limits of the faults. The large writes of an episode exceed the first two.
+// The limits of the faults. The large writes of an episode exceed both rates. A primary needs ten
+// seconds to send one of them to two backups, which is two election timeouts by default.
 const (
 	slowDiskRate   = 100_000 // bytes a second
-	thinLinkMbit   = 0.5
+	thinLinkMbit   = 1.5
+	thinLinkQueue  = time.Second // a short one would lose heartbeats too, which is another fault
 	largestPacket  = 1400
 	ethernetPacket = 1500
 	starvedQuota   = 5 * time.Millisecond // in each second
@@ -63,11 +65,11 @@ func (h *Host) loseLargePackets(on bool) error {
 }
 
 // thinLink sets an MTU too, so that packets travel one by one. A batch of them would fill so thin a
-// link for a second.
+// link beyond its queue.
 func (h *Host) thinLink(on bool) error {
 	link := h.link
 	if on {
-		link.Mbit, link.MTU = thinLinkMbit, ethernetPacket
+		link.Mbit, link.Queue, link.MTU = thinLinkMbit, thinLinkQueue, ethernetPacket
 	}
 	return h.Site.SetLink(link)
 }
