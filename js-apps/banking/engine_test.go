@@ -169,3 +169,10 @@ func TestMoneyAndFreezesOutliveACertificate(t *testing.T) {
 	app.Put("public:ccf.gov.users.info", "alice2", `{"user_data":{"frozen":true}}`)
 	do(t, app, renewed, 403, "POST", "/transfers/main", rent)
 }
+
+// The claims digest is public, so it must not follow from what a reader of the ledger can guess.
+func TestEqualTransfersHaveDifferentDigests(t *testing.T) {
+	first := do(t, bank(t), alice, 201, "POST", "/transfers/main", rent)
+	second := do(t, bank(t), alice, 201, "POST", "/transfers/main", rent)
+	fixture.Equal(t, *first.Claims == *second.Claims, false)
+}

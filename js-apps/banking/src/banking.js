@@ -118,12 +118,14 @@ function sha256(text) {
 function hex(buffer) {
   return Array.from(new Uint8Array(buffer), (b) => b.toString(16).padStart(2, "0")).join("");
 }
+function newSalt() {
+  return hex(crypto.getRandomValues(new Uint8Array(16)).buffer);
+}
 
 // ts/model.ts
 var accounts = new Table("bank.accounts");
 var lines = new Table("bank.lines");
 var transfers = new Table("bank.transfers");
-var commitments = new Table("public:bank.commitments");
 function accountKey(user, name2) {
   return `${user}/${name2}`;
 }
@@ -139,7 +141,8 @@ function claimOf(t) {
     from: t.from,
     to: t.to,
     amount: t.amount,
-    reference: t.reference
+    reference: t.reference,
+    salt: t.salt
   });
 }
 
@@ -173,10 +176,11 @@ function book(key, account, amount2, transfer2, counterparty, reference2) {
 function deposit(key, amount2, reference2) {
   return book(key, find(key), amount2, "", "", reference2);
 }
-function pay(t, expected) {
+function pay(order, expected) {
+  const earlier = transfers.get(order.id);
+  const t = { ...order, salt: earlier === void 0 ? newSalt() : earlier.salt };
   const claim = claimOf(t);
   const digest = hex(sha256(claim));
-  const earlier = transfers.get(t.id);
   if (earlier !== void 0) {
     if (claimOf(earlier) !== claim) {
       throw conflict("TransferIdInUse", "Another transfer has this id.");
@@ -197,7 +201,6 @@ function pay(t, expected) {
   book(t.from, from, -t.amount, t.id, t.to, t.reference);
   book(t.to, to, t.amount, t.id, t.from, t.reference);
   transfers.set(t.id, t);
-  commitments.set(t.id, digest);
   return { transfer: t, claim, digest, repeated: false };
 }
 
@@ -265,7 +268,8 @@ var statement = answering((request) => {
   const account = find(key);
   const first = Math.max(1, queryNumber(request, "from", 1, MAX_START));
   const found = lines.range({ prefix: linePrefix(key), after: lineKey(key, first - 1), limit: PAGE }).map(([, line], i) => ({ version: first + i, ...line }));
-  const next = first + PAGE <= account.version ? { next: first + PAGE } : {};
+  const from = first + PAGE;
+  const next = from <= account.version ? { next: from, nextLink: `${request.path}?from=${from}` } : {};
   return { body: { balance: account.balance, lines: found, ...next } };
 });
 var transfer = answering((request) => {
@@ -328,8 +332,12 @@ var audit_transfers = answering((request) => {
   const after = queryName(request, "after");
   const rows = transfers.range({ after, limit: start + PAGE + 1 }).slice(start);
   const page = rows.slice(0, PAGE).map(([, made]) => ({ ...made, claims_digest: hex(sha256(claimOf(made))) }));
-  const next = rows.length > PAGE ? { next: after === void 0 ? start + PAGE : void 0, next_after: page.at(-1).id } : {};
-  return { body: { transfers: page, ...next } };
+  if (rows.length <= PAGE) {
+    return { body: { transfers: page } };
+  }
+  const last = page.at(-1).id;
+  const next = after === void 0 ? start + PAGE : void 0;
+  return { body: { transfers: page, next, next_after: last, nextLink: `${request.path}?after=${last}` } };
 });
 export {
   audit_accounts,

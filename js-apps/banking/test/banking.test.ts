@@ -37,7 +37,8 @@ test("an account is opened once, for known users", () => {
 test("a transfer moves money and binds a claim to its receipt", () => {
   const { status, body } = pay("alice", "main", { reference: "rent" });
   assert.equal(status, 201);
-  assert.equal(body.claim, '{"id":"t1","from":"alice/main","to":"bob/main","amount":30,"reference":"rent"}');
+  assert.match(body.salt, /^[0-9a-f]{32}$/);
+  assert.equal(body.claim, `{"id":"t1","from":"alice/main","to":"bob/main","amount":30,"reference":"rent","salt":"${body.salt}"}`);
   assert.equal(body.claims_digest, createHash("sha256").update(body.claim).digest("hex"));
   assert.equal(claims, body.claims_digest);
   assert.deepEqual(balanceOf("alice", "main"), { balance: 70, version: 2 });
@@ -51,6 +52,12 @@ test("the same transfer asked twice is booked once", () => {
   assert.equal(claims, undefined);
   assert.deepEqual(balanceOf("alice", "main"), { balance: 70, version: 2 });
   assert.equal(pay("alice", "main", { amount: 31 }).body.error.code, "TransferIdInUse");
+});
+
+test("a transfer from before salts keeps its claim", () => {
+  const old = { id: "t1", from: "alice/main", to: "bob/main", amount: 30, reference: "" };
+  (ccf.kv as any)["bank.transfers"].set(ccf.strToBuf("t1"), ccf.jsonCompatibleToBuf(old));
+  assert.equal(pay("alice", "main", {}).body.claim, JSON.stringify(old));
 });
 
 test("a transfer decided on an old version is refused", () => {
@@ -90,6 +97,7 @@ test("a statement comes in pages", () => {
   const first = call(bank.statement, { as: "bob", params: { account: "main" } }).body;
   assert.equal(first.lines.length, 100);
   assert.equal(first.next, 101);
+  assert.equal(first.nextLink, "/app/list?from=101");
   const rest = call(bank.statement, { as: "bob", params: { account: "main" }, query: `from=${first.next}` }).body;
   assert.equal(rest.lines.length, 20);
   assert.equal(rest.next, undefined);
@@ -102,7 +110,7 @@ test("auditors and members see everything, others nothing", () => {
   for (const as of ["eve", member]) {
     assert.equal(call(bank.audit_accounts, { as }).body.total, 100);
     const [made] = call(bank.audit_transfers, { as }).body.transfers;
-    assert.equal(made.claims_digest, createHash("sha256").update(JSON.stringify({ id: "t1", from: "alice/main", to: "bob/main", amount: 30, reference: "" })).digest("hex"));
+    assert.equal(made.claims_digest, createHash("sha256").update(JSON.stringify({ id: "t1", from: "alice/main", to: "bob/main", amount: 30, reference: "", salt: made.salt })).digest("hex"));
   }
   assert.equal(call(bank.audit_accounts, { as: "alice" }).status, 403);
   assert.equal(call(bank.audit_transfers, { as: "bob" }).status, 403);

@@ -67,6 +67,7 @@ export function call(endpoint: (r: never) => { statusCode?: number; body?: unkno
   const before = Object.entries(maps).map(([name, m]) => [name, new Map(m.rows)] as const);
   const member = c.as.startsWith("member:");
   const answer = endpoint({
+    path: "/app/list",
     params: c.params ?? {},
     query: c.query ?? "",
     body: { json: () => JSON.parse(typeof c.body === "string" ? c.body : JSON.stringify(c.body ?? null)) },

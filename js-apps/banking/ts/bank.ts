@@ -3,8 +3,8 @@
 // makes the ledger run the whole request again.
 import { conflict, badInput, notFound } from "./errors";
 import { MAX_AMOUNT } from "./input";
-import { accounts, commitments, lineKey, lines, transfers, claimOf, type Account, type Transfer } from "./model";
-import { hex, sha256 } from "./host";
+import { accounts, lineKey, lines, transfers, claimOf, type Account, type Transfer } from "./model";
+import { hex, newSalt, sha256 } from "./host";
 
 export function open(key: string): Account {
   if (accounts.has(key)) {
@@ -51,10 +51,11 @@ export interface Receiptable {
 // after a lost answer: the same transfer is not booked twice, and another one
 // under the same id is refused. expected, if given, is the version of the
 // paying account that the payer decided on.
-export function pay(t: Transfer, expected: number | undefined): Receiptable {
+export function pay(order: Transfer, expected: number | undefined): Receiptable {
+  const earlier = transfers.get(order.id);
+  const t = { ...order, salt: earlier === undefined ? newSalt() : earlier.salt };
   const claim = claimOf(t);
   const digest = hex(sha256(claim));
-  const earlier = transfers.get(t.id);
   if (earlier !== undefined) {
     if (claimOf(earlier) !== claim) {
       throw conflict("TransferIdInUse", "Another transfer has this id.");
@@ -75,6 +76,5 @@ export function pay(t: Transfer, expected: number | undefined): Receiptable {
   book(t.from, from, -t.amount, t.id, t.to, t.reference);
   book(t.to, to, t.amount, t.id, t.from, t.reference);
   transfers.set(t.id, t);
-  commitments.set(t.id, digest);
   return { transfer: t, claim, digest, repeated: false };
 }

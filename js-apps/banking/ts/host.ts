@@ -41,3 +41,11 @@ export function sha256(text: string): ArrayBuffer {
 export function hex(buffer: ArrayBuffer): string {
   return Array.from(new Uint8Array(buffer), (b) => b.toString(16).padStart(2, "0")).join("");
 }
+
+// An endpoint with "web_globals" has this.
+declare const crypto: { getRandomValues(bytes: Uint8Array): Uint8Array<ArrayBuffer> };
+
+// newSalt returns 128 random bits in hex.
+export function newSalt(): string {
+  return hex(crypto.getRandomValues(new Uint8Array(16)).buffer);
+}

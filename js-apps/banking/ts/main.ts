@@ -38,7 +38,8 @@ export const statement = answering((request: Request): Response => {
   const found = lines
     .range({ prefix: linePrefix(key), after: lineKey(key, first - 1), limit: PAGE })
     .map(([, line], i) => ({ version: first + i, ...line }));
-  const next = first + PAGE <= account.version ? { next: first + PAGE } : {};
+  const from = first + PAGE;
+  const next = from <= account.version ? { next: from, nextLink: `${request.path}?from=${from}` } : {};
   return { body: { balance: account.balance, lines: found, ...next } };
 });
 
@@ -114,6 +115,10 @@ export const audit_transfers = answering((request: Request): Response => {
   const after = input.queryName(request, "after");
   const rows = transfers.range({ after, limit: start + PAGE + 1 }).slice(start); // one more: is there a next page?
   const page = rows.slice(0, PAGE).map(([, made]) => ({ ...made, claims_digest: hex(sha256(claimOf(made))) }));
-  const next = rows.length > PAGE ? { next: after === undefined ? start + PAGE : undefined, next_after: page.at(-1)!.id } : {};
-  return { body: { transfers: page, ...next } };
+  if (rows.length <= PAGE) {
+    return { body: { transfers: page } };
+  }
+  const last = page.at(-1)!.id;
+  const next = after === undefined ? start + PAGE : undefined;
+  return { body: { transfers: page, next, next_after: last, nextLink: `${request.path}?after=${last}` } };
 });

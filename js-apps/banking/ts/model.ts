@@ -1,6 +1,5 @@
-// What is stored. Everything about money is private: only the service reads
-// it. The public table holds digests, so that auditors of the ledger see that
-// transfers happened and when, but not whose or how much.
+// What is stored. All tables are private: only the service reads them. Readers
+// of the ledger see a digest for each transfer, but not whose it is or how much.
 import { Table } from "./host";
 
 export interface Account {
@@ -24,6 +23,9 @@ export interface Transfer {
   to: string;
   amount: number;
   reference: string;
+  // The digest of the claim is public. Without this random text anybody could
+  // try out parties and amounts. Transfers of earlier versions have none.
+  salt?: string;
 }
 
 // Keys of accounts are "<user id>/<account name>"; of lines, the account key
@@ -31,7 +33,6 @@ export interface Transfer {
 export const accounts = new Table<Account>("bank.accounts");
 export const lines = new Table<Line>("bank.lines");
 export const transfers = new Table<Transfer>("bank.transfers");
-export const commitments = new Table<string>("public:bank.commitments");
 
 export function accountKey(user: string, name: string): string {
   return `${user}/${name}`;
@@ -54,5 +55,6 @@ export function claimOf(t: Transfer): string {
     to: t.to,
     amount: t.amount,
     reference: t.reference,
+    salt: t.salt,
   });
 }

@@ -10,5 +10,9 @@ handler.SslOptions.CertificateChainPolicy = new() {
   TrustMode = X509ChainTrustMode.CustomRootTrust, RevocationMode = X509RevocationMode.NoCheck,
   CustomTrustStore = { X509Certificate2.CreateFromPem(Pem("service_cert")) },
 };
-var answer = await new HttpClient(handler).PutAsync("https://127.0.0.1:8000/app/notes/1", new StringContent("{\"text\":\"pay the rent\"}"));
+var request = new HttpRequestMessage(HttpMethod.Put, "https://127.0.0.1:8000/app/notes/1") {
+  Content = new StringContent("{\"text\":\"pay the rent\"}"),
+};
+request.Headers.Add("Idempotency-Key", Guid.NewGuid().ToString()); // a retry sends the same
+var answer = await new HttpClient(handler).SendAsync(request);
 Console.WriteLine($"{(int)answer.StatusCode} {answer.Headers.GetValues("x-ms-ccf-transaction-id").First()}");

@@ -53,8 +53,9 @@ type decision struct {
 // Build registers the endpoints. Each bank is a user.
 func Build(a *app.App) error {
 	bank := app.Auth(app.UserCert)
-	app.JSON(a, "PUT", "/debts/{customer}", reportDebt, bank)
-	app.JSON(a, "PUT", "/loans/{id}", decideLoan, bank, app.AfterCommitWithReceipt(app.ReceiptJSON))
+	app.JSON(a, "PUT", "/debts/{customer}", reportDebt, bank, app.Idempotent())
+	app.JSON(a, "PUT", "/loans/{id}", decideLoan, bank, app.Idempotent(),
+		app.AfterCommitWithReceipt(app.ReceiptJSON))
 	a.Handle("GET", "/loans/{id}", readDecision, bank, app.ReadOnly())
 	return nil
 }

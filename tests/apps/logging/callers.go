@@ -16,7 +16,7 @@ func registerCallers(a *app.App) {
 	a.Handle("POST", "/multi_auth", func(c *app.Ctx) error {
 		return c.Text(http.StatusOK, describeCaller(c.Caller()))
 	}, app.Auth(app.AllOf(app.UserCert, app.JWT, app.UserCOSESign1), app.UserCert, app.MemberCert,
-		app.AnyCert, app.JWT, app.UserCOSESign1, app.NoAuth),
+		app.AnyCert, app.JWT, app.UserCOSESign1, app.NoAuth), app.SignedTarget(),
 		app.Summary("Describes the caller, whichever policy let it in"),
 		textResponseDoc(http.StatusOK, "The description"))
 	a.Handle("GET", "/custom_auth", func(c *app.Ctx) error {

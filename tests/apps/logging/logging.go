@@ -89,7 +89,7 @@ func (t recordTable) registerEndpoints(a *app.App) {
 	t.registerRecords(a, base)
 	app.JSON(a, "DELETE", base+"/all", func(c *app.Ctx, _ scope) (bool, error) {
 		return true, t.scopedMap(c).Clear(c)
-	}, userAuth, app.Summary("Delete all records"))
+	}, userAuth, app.Idempotent(), app.Summary("Delete all records"))
 	app.JSON(a, "GET", base+"/count", func(c *app.Ctx, _ scope) (int, error) {
 		return t.scopedMap(c).Size(c)
 	}, userAuth, app.ReadOnly(), app.Summary("The number of records"))
@@ -104,9 +104,9 @@ func (t recordTable) registerRecords(a *app.App, base string) {
 	if t.path == "public" {
 		post, get, remove = t.conditionalPost, t.conditionalGet, t.conditionalRemove
 	}
-	app.JSON(a, "POST", base, post, userAuth, app.Summary("Write a record"))
+	app.JSON(a, "POST", base, post, userAuth, app.Idempotent(), app.Summary("Write a record"))
 	reads := []app.Option{userAuth, app.ReadOnly(), app.Summary("Read a record")}
-	removes := []app.Option{userAuth, app.Summary("Delete a record")}
+	removes := []app.Option{userAuth, app.Idempotent(), app.Summary("Delete a record")}
 	if t.path == "public" {
 		notModified := app.Answer(http.StatusNotModified, "", "The client has it already", nil)
 		reads, removes = append(reads, notModified), append(removes, notModified)
@@ -186,22 +186,23 @@ func invalidInput(c *app.Ctx, format string, args ...any) error {
 
 func registerPrivate(a *app.App) {
 	app.JSON(a, "POST", "/log/private/admin_only", postAsAdmin, app.Auth(app.UserCert),
-		app.Summary("Write a record as a user whose data says isAdmin"))
+		app.Idempotent(), app.Summary("Write a record as a user whose data says isAdmin"))
 	app.JSON(a, "POST", "/log/private/prefix_cert", postPrefixed, userAuth, badRequestDoc,
-		app.Summary("Write a record with its author's id"))
+		app.Idempotent(), app.Summary("Write a record with its author's id"))
 	app.JSON(a, "POST", "/log/private/anonymous", private.postRecord, app.Auth(app.NoAuth),
-		app.Summary("Write a record without identity"))
+		app.Idempotent(), app.Summary("Write a record without identity"))
 	app.JSON(a, "POST", "/log/private/anonymous/v2", postAnonymous, app.Auth(app.NoAuth),
 		app.Query("fail", false, true),
 		app.Summary("Write a record marked as anonymous, and learn its transaction"))
 	a.Handle("POST", "/log/private/raw_text/{id}", postText, userAuth, app.MaxBody(64<<10),
-		app.Summary("Write a record, the body is the message"),
+		app.Idempotent(), app.Summary("Write a record, the body is the message"),
 		app.Answer(http.StatusOK, "application/json", "Written", true),
 		textResponseDoc(http.StatusUnsupportedMediaType, "The body is not text"))
 	app.JSON(a, "POST", "/log/blocking/private", func(c *app.Ctx, r record) (*recorded, error) {
 		_, err := private.postRecord(c, r)
 		return &recorded{r.ID}, err
-	}, userAuth, app.AfterCommit(), app.Summary("Write a record, and answer when it is committed"))
+	}, userAuth, app.Idempotent(), app.AfterCommit(),
+		app.Summary("Write a record, and answer when it is committed"))
 }
 
 // recorded is the response of endpoints that answer after commit.
@@ -267,12 +268,12 @@ func registerPublic(a *app.App) {
 			func(c *app.Ctx, r record) (*recorded, error) {
 				_, err := public.conditionalPost(c, r)
 				return &recorded{r.ID}, err
-			}, userAuth, app.AfterCommitWithReceipt(format),
+			}, userAuth, app.Idempotent(), app.AfterCommitWithReceipt(format),
 			app.Summary("Write a record, and answer when it is committed, with its receipt"))
 	}
 	a.Handle("POST", "/log/cose_signed_content", func(c *app.Ctx) error {
 		return c.Text(http.StatusOK, string(c.Caller().Content))
-	}, app.Auth(app.UserCOSESign1), app.Summary("The content of a signed request"),
+	}, app.Auth(app.UserCOSESign1), app.SignedTarget(), app.Summary("The content of a signed request"),
 		textResponseDoc(http.StatusOK, "The content"))
 	a.Handle("GET", "/log/request_query", func(c *app.Ctx) error {
 		return c.Text(http.StatusOK, c.RawQuery())

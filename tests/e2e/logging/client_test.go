@@ -106,8 +106,8 @@ func (s *testService) body(r request) []byte {
 		return []byte(r.body)
 	}
 	p := s.people[r.signed]
-	return fixture.Must(cose.SignUser(rand.Reader, p.key, cose.RequestHeader{Kid: p.id},
-		[]byte(r.body)))(s)
+	h := cose.RequestHeader{Kid: p.id, Method: r.method, Target: r.path}
+	return fixture.Must(cose.SignUser(rand.Reader, p.key, h, []byte(r.body)))(s)
 }
 
 // expandPlaceholders replaces {tx:NAME} and {seqno:NAME} by transactions, {etag:MESSAGE} by an
