@@ -10,7 +10,13 @@ import (
 
 // IsBareReceipt reports whether a file is a receipt and nothing else, as docs/spec/clients.md
 // defines that. It verifies nothing.
-func IsBareReceipt(file []byte) bool {
+func IsBareReceipt(file []byte) bool { return isReceiptWith(file) }
+
+// IsCosignedReceipt is IsBareReceipt for verifiers that check co-signatures.
+func IsCosignedReceipt(file []byte) bool { return isReceiptWith(file, "cosignatures") }
+
+// isReceiptWith is IsBareReceipt, but allows more members.
+func isReceiptWith(file []byte, more ...string) bool {
 	doc, err := jsondoc.Parse(bytes.TrimPrefix(file, []byte("\ufeff")))
 	if err != nil {
 		return isBareCOSE(file)
@@ -25,8 +31,8 @@ func IsBareReceipt(file []byte) bool {
 	}
 	leaf := doc.Get("leaf_components")
 	return err == nil && hasOnly(leaf, "claims_digest", "commit_evidence", "write_set_digest") &&
-		hasOnly(doc, "ca_endorsement", "cert", "is_signature_transaction", "leaf_components",
-			"node_id", "proof", "service_endorsements", "signature")
+		hasOnly(doc, append(more, "ca_endorsement", "cert", "is_signature_transaction",
+			"leaf_components", "node_id", "proof", "service_endorsements", "signature")...)
 }
 
 func hasOnly(object jsondoc.Value, names ...string) bool {

@@ -5,11 +5,14 @@ package client
 import (
 	"cmp"
 	"context"
+	cryptorand "crypto/rand"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptrace"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -40,6 +43,10 @@ type call struct {
 	// lastAttemptBy is when the retries end. It is zero if only the context ends them.
 	lastAttemptBy time.Time
 	pause         time.Duration // that the last attempt's answer asked for
+	attempts      int
+	skipsQueue    bool
+	// needsPerson: a failure was one that may last until somebody mends a certificate or the app.
+	needsPerson bool
 }
 
 func (c *Client) newCall(method, path string) *call {
@@ -55,22 +62,46 @@ func (c *call) run(ctx context.Context, options []CallOption) (*Result, error) {
 	for _, apply := range options {
 		apply(c)
 	}
-	limited, cancel := c.untilLastAttempt(ctx)
-	err := c.client.caller.authenticate(limited, &c.request)
-	cancel()
-	if err == nil {
-		err = c.validate()
+	ctx, stop := endWith(ctx, c.client.running.untilClose())
+	defer stop()
+	last := stepGiveUp
+	if c.cause = c.validate(); c.cause == nil {
+		last = c.takeTurn(ctx)
 	}
-	if err != nil {
-		return nil, &CallError{Outcome: ErrNotRun, Cause: err}
-	}
-	last := c.tryNodes(ctx)
 	if last == stepSucceed {
 		return c.result, nil
 	}
-	return nil, &CallError{
-		Outcome: c.outcome(last), Cause: c.cause, Result: c.result, Key: c.key, Body: c.body,
+	if cause := context.Cause(ctx); errors.Is(cause, ErrClosed) && !errors.Is(c.cause, cause) {
+		c.cause = fmt.Errorf("%w; %w", c.cause, cause)
 	}
+	e := &CallError{Outcome: c.outcome(last), Cause: c.cause, Result: c.result}
+	if c.attempts > 0 {
+		e.Key, e.Body = c.key, c.body
+	}
+	return nil, e
+}
+
+// takeTurn waits in the client's queue, makes all attempts, and returns the step that ends the call.
+func (c *call) takeTurn(ctx context.Context) (last step) {
+	if queue := c.client.queue; !c.skipsQueue {
+		if c.lastAttemptBy, c.cause = queue.enter(ctx, c.lastAttemptBy); c.cause != nil {
+			return stepGiveUp
+		}
+		defer func() { queue.leave(last == stepSucceed || last == stepRefuse) }()
+	}
+	limited, cancel := c.untilLastAttempt(ctx)
+	defer cancel()
+	if c.cause = c.client.caller.authenticate(limited, &c.request); c.cause != nil {
+		return stepGiveUp
+	}
+	if c.cause = c.validate(); c.cause != nil { // with the token
+		return stepGiveUp
+	}
+	last = c.tryNodes(ctx)
+	if last == stepSucceed || last == stepRefuse {
+		c.addProof(ctx)
+	}
+	return last
 }
 
 // limitRetries is the option that ends a call's retries after callTimeout.
@@ -99,6 +130,9 @@ func (c *call) tryNodes(ctx context.Context) step {
 		c.client.preferred.Store(int64(at))
 		if next != stepRetry && next != stepPoll {
 			return next
+		}
+		if c.persists && next == stepRetry && ctx.Err() == nil {
+			c.noteFailure()
 		}
 		half := backoff.Next() / 2
 		err := retry.Sleep(pauses, c.pause+half+rand.N(half))
@@ -140,18 +174,48 @@ func (c *call) attempt(ctx context.Context, target string) step {
 	timer := time.AfterFunc(connectTimeout, func() { cancel(errSilent) })
 	defer timer.Stop()
 	// A request counts as sent once it has a connection: HTTP/2 may write it after a cancellation.
-	var connected atomic.Bool
-	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) {
-		connected.Store(true)
+	var connection atomic.Pointer[httptrace.GotConnInfo]
+	trace := &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) {
+		connection.Store(&got)
 		timer.Stop()
 	}}
+	name := cryptorand.Text()
+	c.attempts++
 	c.setHeaders(c.header)
+	c.header.Set(AttemptHeader, name)
 	a, _, err := c.client.roundTrip(httptrace.WithClientTrace(ctx, trace), target, &c.request)
-	c.pause = retryAfter(a)
-	if err != nil {
-		c.cause = err
-		return c.afterFailure(connected.Load())
+	if err == nil {
+		err = c.checkReply(target, name, a, connection.Load())
 	}
-	c.result, c.cause = newResult(c.body, a), cmp.Or(a.Err(), errNotReady)
+	if c.pause = 0; err != nil {
+		c.cause = err
+		return c.afterFailure(connection.Load() != nil)
+	}
+	if c.pause = retryAfter(a); c.persists && a.Status == http.StatusTooManyRequests {
+		c.pause = retryAfter(&Answer{Status: http.StatusServiceUnavailable, Header: a.Header})
+	}
+	c.result, c.cause = &Result{Answer: *a}, cmp.Or(a.Err(), errNotReady)
 	return c.afterAnswer(a)
+}
+
+// checkReply returns an error unless an answer is that to an attempt.
+func (c *call) checkReply(target, attempt string, a *Answer, over *httptrace.GotConnInfo) error {
+	address, _, _ := strings.Cut(strings.TrimPrefix(target, "https://"), "/")
+	err := c.client.repliers.check(address, attempt, a)
+	if err == nil {
+		return nil
+	}
+	if errors.Is(err, errOtherAttempt) && over != nil && over.Conn != nil {
+		_ = over.Conn.Close() // its later answers may be shifted too
+	}
+	return fmt.Errorf("%s %s: status %d: %w", c.method, c.path, a.Status, err)
+}
+
+// noteFailure reports an attempt of an iterator that failed and will be retried.
+func (c *call) noteFailure() {
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](c.cause)
+	_, answered := errors.AsType[*ServiceError](c.cause)
+	c.needsPerson = c.needsPerson || untrusted ||
+		answered && c.result.Status >= http.StatusInternalServerError && isFromHandler(&c.result.Answer)
+	c.client.failures.report(c.cause)
 }

@@ -14,7 +14,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -37,9 +36,11 @@ const (
 	silenceTimeout   = 30 * time.Second
 	pollInterval     = 20 * time.Millisecond
 	// less than the time after which a node closes idle connections
-	idleTimeout    = 30 * time.Second
-	initialBackoff = 20 * time.Millisecond
-	maxBackoff     = 500 * time.Millisecond
+	idleTimeout = 30 * time.Second
+	// of one node: for all running calls, and for many readers of events
+	maxIdleConnections = 4096
+	initialBackoff     = 20 * time.Millisecond
+	maxBackoff         = 500 * time.Millisecond
 )
 
 // TxIDHeader has the id of the response's transaction.
@@ -50,7 +51,7 @@ type Options struct {
 	// URL is a node's address, for example https://127.0.0.1:8000. It may name several nodes of one
 	// service, with commas between them. If one cannot be reached, the client tries the next one.
 	URL         string
-	ServiceCert []byte           // PEM of the only trusted root: the service or its authority
+	ServiceCert []byte           // PEM of the only trusted roots: services or their authorities
 	Identity    *tls.Certificate // client certificate, or nil for none
 	// Expired accepts expired certificates of the service and its nodes, for members who renew
 	// them. It cannot be used with Demand.
@@ -87,31 +88,37 @@ type Client struct {
 	cert         []byte        // Options.ServiceCert
 	caller       caller
 	progress     func(Transfer) // Options.Progress
+	queue        *callQueue
+	repliers     *repliers
+	failures     *failureLog
+	running      runningCalls
 }
 
 // New makes a client. It does not connect yet.
-func New(o Options) (*Client, error) {
+func New(o Options) (*Client, error) { return Settings{}.newClient(o) }
+
+func (s Settings) newClient(o Options) (*Client, error) {
 	c := &Client{
 		retryTimeout: o.Retry, busyTimeout: o.RetryBusy, maxBodyBytes: o.MaxAnswer,
 		cert: o.ServiceCert, progress: o.Progress,
+		queue: newCallQueue(s.MaxCalls), repliers: &repliers{}, failures: &failureLog{tell: s.OnError},
 	}
 	for url := range strings.SplitSeq(o.URL, ",") {
 		if err := c.parseAndAddURL(strings.TrimSpace(url)); err != nil {
 			return nil, err
 		}
 	}
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(o.ServiceCert) {
-		return nil, errors.New("service certificate: no PEM certificate found in it")
-	}
-	// an interface has one of them
-	conf := &tls.Config{
-		RootCAs: roots, MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"},
+	conf, err := s.tlsConfig(o.ServiceCert)
+	if err != nil {
+		return nil, err
 	}
 	if o.Identity != nil {
 		conf.Certificates = []tls.Certificate{*o.Identity}
 	}
 	c.useTransport(newTransport(conf), o.Timeout)
+	if s.Proxy != nil {
+		c.transport.DialContext = s.dialProxy
+	}
 	if o.Expired {
 		d := newExpiredCertDialer(conf, o.ServiceCert)
 		c.transport.DialTLSContext = d.dial
@@ -156,6 +163,7 @@ func (c *Client) At(url string) *Client {
 	one := &Client{
 		http: c.http, transport: c.transport, maxBodyBytes: c.maxBodyBytes, cert: c.cert,
 		caller: c.caller, progress: c.progress,
+		queue: c.queue, repliers: c.repliers, failures: c.failures,
 	}
 	one.addURL(url)
 	return one
@@ -163,7 +171,7 @@ func (c *Client) At(url string) *Client {
 
 func newTransport(conf *tls.Config) *http.Transport {
 	return &http.Transport{
-		TLSClientConfig: conf, MaxIdleConnsPerHost: 64, IdleConnTimeout: idleTimeout,
+		TLSClientConfig: conf, MaxIdleConnsPerHost: maxIdleConnections, IdleConnTimeout: idleTimeout,
 		ForceAttemptHTTP2: true, DialContext: dial,
 	}
 }
@@ -182,8 +190,12 @@ func (c *Client) useTransport(transport *http.Transport, timeout time.Duration) 
 	}
 }
 
-// Close ends idle connections. The client may be used again.
-func (c *Client) Close() { c.http.CloseIdleConnections() }
+// Close ends the running and queued calls of Submit, Read, Pages and Events, and idle connections.
+// The client may be used again.
+func (c *Client) Close() {
+	c.running.endAll()
+	c.http.CloseIdleConnections()
+}
 
 // Answer is an HTTP response of the service, with its whole body.
 type Answer struct {

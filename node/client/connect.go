@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -36,8 +37,8 @@ func Certificate(certFile, keyFile string) Credential {
 	return Credential{certFile: certFile, keyFile: keyFile}
 }
 
-// SignedBy signs the body of each write, for the policy user_cose_sign1. Reads are anonymous. A
-// body with the content type application/cose is sent as it is: see CallError.Body.
+// SignedBy signs method, target and body of each write, for the policy user_cose_sign1. Reads are
+// anonymous. A body with the content type application/cose is sent as it is: see CallError.Body.
 func SignedBy(certFile, keyFile string) Credential {
 	return Credential{certFile: certFile, keyFile: keyFile, signs: true}
 }
@@ -53,19 +54,27 @@ func TokenFrom(source func(context.Context) (string, error)) Credential {
 }
 
 // Connect makes a client for the nodes at some addresses. It trusts only trustFile: ca_cert.pem,
-// which outlasts recoveries, service_cert.pem, or the pin of `concordat attest verify`. It sends
-// nothing yet.
+// which outlasts recoveries, service_cert.pem, a file with several of these, or the pin of
+// `concordat attest verify`. It sends nothing yet.
 func Connect(urls []string, trustFile string, as Credential) (*Client, error) {
-	text, err := textfile.ReadBounded(trustFile, maxConfigBytes)
-	if err != nil {
-		return nil, err
+	return Settings{}.Connect(urls, trustFile, as)
+}
+
+// Connect is the function Connect with these settings.
+func (s Settings) Connect(urls []string, trustFile string, as Credential) (*Client, error) {
+	o := Options{URL: strings.Join(urls, ",")}
+	if trustFile != "" || s.TLS == nil {
+		text, err := textfile.ReadBounded(trustFile, maxConfigBytes)
+		if err != nil {
+			return nil, err
+		}
+		o.ServiceCert = []byte(parseTrust(text).Service)
 	}
-	o := Options{URL: strings.Join(urls, ","), ServiceCert: []byte(parseTrust(text).Service)}
 	signer, err := as.loadKey(&o)
 	if err != nil {
 		return nil, err
 	}
-	c, err := New(o)
+	c, err := s.newClient(o)
 	if err != nil {
 		return nil, err
 	}
@@ -93,11 +102,16 @@ func (as Credential) loadKey(o *Options) (*Member, error) {
 // login`. It never uses the member's key. The name "" means CONCORDAT_PROFILE, else this folder's
 // profile, else the current one.
 func ConnectProfile(name string, as Credential) (*Client, error) {
+	return Settings{}.ConnectProfile(name, as)
+}
+
+// ConnectProfile is the function ConnectProfile with these settings.
+func (s Settings) ConnectProfile(name string, as Credential) (*Client, error) {
 	p, err := findProfile(cmp.Or(name, os.Getenv("CONCORDAT_PROFILE")))
 	if err != nil {
 		return nil, err
 	}
-	return Connect(append(p.URLs, readLearntURLs(p)...), p.ServiceCert, as)
+	return s.Connect(append(p.URLs, readLearntURLs(p)...), p.ServiceCert, as)
 }
 
 func findProfile(name string) (*profile.Profile, error) {
@@ -141,9 +155,23 @@ func (c caller) authenticate(ctx context.Context, r *request) (err error) {
 		r.header.Set("Authorization", "Bearer "+strings.TrimSpace(token))
 	}
 	if c.signer != nil && !r.isIdempotent() && r.header.Get("Content-Type") != coseType {
-		h := cose.RequestHeader{Kid: c.signer.ID, CreatedAt: cose.UnixSeconds(time.Now())}
+		h := cose.RequestHeader{
+			Kid: c.signer.ID, CreatedAt: cose.UnixSeconds(time.Now()), Method: r.method,
+		}
+		if h.Target, err = Target(r.path); err != nil {
+			return err
+		}
 		r.header.Set("Content-Type", coseType)
 		r.body, err = cose.SignUser(rand.Reader, c.signer.key, h, r.body)
 	}
 	return err
+}
+
+// Target returns a path with its query as a client sends it, which is what a signature covers.
+func Target(path string) (string, error) {
+	u, err := url.Parse("https://node" + path)
+	if err != nil {
+		return "", err
+	}
+	return u.RequestURI(), nil
 }

@@ -9,6 +9,7 @@ import (
 	"iter"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"concordat/ledger/base/retry"
@@ -24,11 +25,15 @@ type Page struct {
 	Next string
 }
 
-// Pages reads a list whose pages name the next one in nextLink or @nextLink. Each page is a Read.
-// An error ends the sequence.
+// Pages reads a list. A page names the next one in nextLink or @nextLink, or has in next the value
+// of the query's after. Each page is a Read that also retries the refusals 408, 429 and 5xx, and
+// reports them to Settings.OnError. An error ends the sequence.
 func (c *Client) Pages(ctx context.Context, path string,
 	options ...CallOption) iter.Seq2[*Page, error] {
+	closed := c.running.untilClose()
 	return func(yield func(*Page, error) bool) {
+		ctx, stop := endWith(ctx, closed)
+		defer stop()
 		for at := path; ; {
 			page, err := c.readPage(ctx, at, options)
 			if !yield(page, err) || err != nil || page.Next == "" {
@@ -43,28 +48,61 @@ func (c *Client) Pages(ctx context.Context, path string,
 }
 
 func (c *Client) readPage(ctx context.Context, path string, options []CallOption) (*Page, error) {
-	r, err := c.Read(ctx, path, options...)
+	read := c.newCall(http.MethodGet, path)
+	read.persists = true
+	r, err := read.run(ctx, options)
 	if err != nil {
 		return nil, err
 	}
-	var links struct {
-		Plain string `json:"nextLink"`
-		OData string `json:"@nextLink"`
-	}
-	err = r.decodeResource(path, &links)
-	if err != nil {
+	var links pageLinks
+	if err := r.decodeResource(path, &links); err != nil {
 		return nil, err
 	}
-	link := cmp.Or(links.Plain, links.OData)
-	if link == "" {
-		return &Page{Result: r}, nil
-	}
-	base, _ := url.Parse("https://node" + path) // Read has validated it
-	next, err := base.Parse(link)
+	next, err := links.resolve(path)
 	if err != nil {
 		return nil, fmt.Errorf("GET %s: the link to the next page: %w", path, err)
 	}
-	return &Page{Result: r, Next: next.RequestURI()}, nil
+	return &Page{Result: r, Next: next}, nil
+}
+
+// pageLinks are the members by which a page may name the next one.
+type pageLinks struct {
+	Plain string          `json:"nextLink"`
+	OData string          `json:"@nextLink"`
+	After json.RawMessage `json:"next"`
+}
+
+// resolve returns the path of the page after the one at path, "" for none.
+func (l *pageLinks) resolve(path string) (string, error) {
+	base, _ := url.Parse("https://node" + path) // Read has validated it
+	if link := cmp.Or(l.Plain, l.OData); link != "" {
+		next, err := base.Parse(link)
+		if err != nil {
+			return "", err
+		}
+		return next.RequestURI(), nil
+	}
+	var after string
+	var number json.Number
+	switch {
+	case l.After == nil || json.Unmarshal(l.After, &after) == nil:
+	case json.Unmarshal(l.After, &number) == nil:
+		after = number.String()
+	default:
+		return "", errors.New("next is neither a text nor a number")
+	}
+	switch after {
+	case "":
+		return "", nil
+	case base.Query().Get("after"):
+		return "", errors.New("next does not move: let the endpoint read it from after, or return nextLink")
+	}
+	others := slices.DeleteFunc(strings.Split(base.RawQuery, "&"), func(pair string) bool {
+		return pair == "" || pair == "after" || strings.HasPrefix(pair, "after=")
+	})
+	escaped := strings.ReplaceAll(url.QueryEscape(after), "+", "%20")
+	base.RawQuery = strings.Join(append(others, "after="+escaped), "&")
+	return base.RequestURI(), nil
 }
 
 // PrivateEvent is an event of the caller's account.
@@ -81,22 +119,26 @@ type eventPage struct {
 	Events []PrivateEvent
 }
 
-// Events yields the events after a cursor, or all for "", and waits for more. It outlasts outages.
-// An error ends the sequence: a refusal, or the end of the context.
+// maxHopelessCalls is how many calls in a row, of a minute each, may end with an untrusted
+// certificate or the application's failure. A recovery shows such a certificate for a while.
+const maxHopelessCalls = 5
+
+// Events yields the events after a cursor, or all for "", and waits for more. It outlasts outages,
+// and reports their failures to Settings.OnError. An error ends the sequence: a refusal other than
+// 408, 429 and 5xx, five minutes of an untrusted certificate or of the application's 5xx, or the end
+// of the context. Close ends it without an error.
 func (c *Client) Events(ctx context.Context, path,
 	after string) iter.Seq2[PrivateEvent, error] {
+	closed := c.running.untilClose()
 	return func(yield func(PrivateEvent, error) bool) {
+		ctx, stop := endWith(ctx, closed)
+		defer stop()
 		for cursor := after; ; {
-			page, err := c.readEvents(ctx, path, cursor)
-			e, answered := errors.AsType[*ServiceError](err)
-			if answered && e.Status == http.StatusUnauthorized {
-				page, err = c.readEvents(ctx, path, cursor) // the token may have expired meanwhile
-			}
-			if errors.Is(err, errOutOfTime) && ctx.Err() == nil {
-				continue
-			}
+			page, err := c.awaitEvents(ctx, path, cursor)
 			if err != nil {
-				yield(PrivateEvent{}, err)
+				if closed.Err() == nil {
+					yield(PrivateEvent{}, err)
+				}
 				return
 			}
 			for _, event := range page.Events {
@@ -109,23 +151,41 @@ func (c *Client) Events(ctx context.Context, path,
 	}
 }
 
-func (c *Client) readEvents(ctx context.Context, path, cursor string) (page eventPage, err error) {
+// awaitEvents makes calls, each with a new token, until one gets a page or a failure lasts.
+func (c *Client) awaitEvents(ctx context.Context, path, cursor string) (page eventPage, err error) {
+	for hopeless, unauthorized := 0, false; ; {
+		read := c.newEventsCall(path, cursor)
+		r, err := read.run(ctx, []CallOption{limitRetries})
+		if hopeless++; !read.needsPerson {
+			hopeless = 0
+		}
+		switch {
+		case err == nil:
+			if r.JSON(&page) != nil || page.Cursor == "" {
+				return page, fmt.Errorf("GET %s: this endpoint serves no events", path)
+			}
+			return page, nil
+		case errors.Is(err, ErrRefused) && read.result.Status == http.StatusUnauthorized &&
+			!unauthorized:
+			unauthorized = true // the token may have expired during the wait
+			c.failures.report(err)
+		case errors.Is(err, errOutOfTime) && ctx.Err() == nil && hopeless < maxHopelessCalls:
+			unauthorized = false
+		default:
+			return page, err
+		}
+	}
+}
+
+func (c *Client) newEventsCall(path, cursor string) *call {
 	separator := "?"
 	if strings.Contains(path, "?") {
 		separator = "&"
 	}
-	// The header wins over an `after` in the path, which would repeat one page for ever.
-	options := []CallOption{AllowStale(), limitRetries} // the next call gets a new token
-	if cursor != "" {
-		options = append(options, WithHeader("Last-Event-ID", cursor))
+	read := c.newCall(http.MethodGet, path+separator+"wait="+eventWaitSeconds)
+	read.stale, read.persists, read.skipsQueue = true, true, true
+	if cursor != "" { // it wins over an `after` in the path, which would repeat one page for ever
+		read.header.Set("Last-Event-ID", cursor)
 	}
-	r, err := c.Read(ctx, path+separator+"wait="+eventWaitSeconds, options...)
-	if err != nil {
-		return page, err
-	}
-	err = r.JSON(&page)
-	if err != nil || page.Cursor == "" {
-		return page, fmt.Errorf("GET %s: this endpoint serves no events", path)
-	}
-	return page, nil
+	return read
 }

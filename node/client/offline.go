@@ -6,6 +6,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/answer"
+	"concordat/ledger/cosign"
 	"concordat/ledger/proof"
 	"concordat/ledger/receipt"
 )
@@ -17,6 +18,25 @@ type Expect struct {
 	Claims []byte
 	// App is the digest of the JavaScript application that members deployed.
 	App string
+	// Majority and Quantum demand co-signatures: by a majority of the nodes that Anchors name, and by
+	// the service's ML-DSA key. Anchors alone demand the majority.
+	Majority, Quantum bool
+	// Anchors is the answer of a node that you trust to GET /node/service/anchors.
+	Anchors []byte
+	// Receipt takes the place of a proof's own: a co-signed one, or one from after a recovery.
+	Receipt []byte
+}
+
+func (e *Expect) options() (o receipt.Options, err error) {
+	o = receipt.Options{TxID: e.TxID, Claims: e.Claims, Majority: e.Majority, Quantum: e.Quantum}
+	if e.Anchors == nil && !e.Majority && !e.Quantum {
+		return o, nil
+	}
+	o.Majority = e.Majority || !e.Quantum
+	if o.Anchors, err = cosign.ParseAnchors(e.Anchors); err != nil {
+		return o, fmt.Errorf("the anchors of co-signatures: %w", err)
+	}
+	return o, nil
 }
 
 // Verified is what a proof shows. Of a bare receipt there is only the transaction.
@@ -26,6 +46,8 @@ type Verified struct {
 	Claims *answer.Claims
 	// Request and Response are the bodies. A signed request has zeros for its signature.
 	Request, Response []byte
+	// Unsigned lists what the caller did not sign, out of "method", "target" and "body".
+	Unsigned []string
 }
 
 // trust has the members of a pin that need no evidence of hardware.
@@ -44,15 +66,23 @@ func parseTrust(text []byte) (t trust) {
 }
 
 // Verify checks a proof, or the receipt of a transaction, offline. trusted is the content of
-// ca_cert.pem, of service_cert.pem, or of a pin, whose app is then demanded too. Errors about the
-// file are receipt.ErrInvalid or receipt.ErrMalformed.
+// ca_cert.pem, of service_cert.pem, of a file with several of these, or of a pin, whose app is then
+// demanded too. Errors about the file are receipt.ErrInvalid or receipt.ErrMalformed.
 func Verify(file, trusted []byte, want Expect) (*Verified, error) {
 	t := parseTrust(trusted)
-	verify := verifyReceipt
-	if proof.Resembles(file) {
-		verify = verifyProof
+	o, err := want.options()
+	if err != nil {
+		return nil, err
 	}
-	v, err := verify(file, []byte(t.Service), receipt.Options{TxID: want.TxID, Claims: want.Claims})
+	var v *Verified
+	switch {
+	case proof.Resembles(file):
+		v, err = verifyProof(file, want.Receipt, []byte(t.Service), o)
+	case want.Receipt != nil:
+		err = fmt.Errorf("%w: it is no proof, so verify the other receipt by itself", receipt.ErrInvalid)
+	default:
+		v, err = verifyReceipt(file, []byte(t.Service), o)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -68,16 +98,22 @@ func (v *Verified) isAnswerOf(app string) bool {
 	return v.Claims != nil && v.Claims.App.Kind == answer.KindVoted && v.Claims.App.Digest == app
 }
 
-func verifyProof(file, cert []byte, o receipt.Options) (*Verified, error) {
+func verifyProof(file, otherReceipt, cert []byte, o receipt.Options) (*Verified, error) {
 	p, err := proof.Parse(file)
 	if err != nil {
 		return nil, err
+	}
+	if otherReceipt != nil {
+		p.Receipt = otherReceipt
+		if r, err := receipt.Parse(otherReceipt); err == nil {
+			p.Receipt = r.Marshal() // as a node writes it, without a saved line end
+		}
 	}
 	v, err := p.Verify(cert, o)
 	if err != nil {
 		return nil, err
 	}
-	return &Verified{v.Receipt.TxID, v.Answer, p.Request, p.Response}, nil
+	return &Verified{v.Receipt.TxID, v.Answer, p.Request, p.Response, p.Unsigned(v.Answer)}, nil
 }
 
 func verifyReceipt(file, cert []byte, o receipt.Options) (*Verified, error) {
@@ -87,7 +123,7 @@ func verifyReceipt(file, cert []byte, o receipt.Options) (*Verified, error) {
 		return nil, err
 	case v.Proves != receipt.ProvesTransaction:
 		return nil, fmt.Errorf("%w: it names no transaction", receipt.ErrInvalid)
-	case !proof.IsBareReceipt(file):
+	case !proof.IsBareReceipt(file) && (o.Anchors == nil || !proof.IsCosignedReceipt(file)):
 		return nil, fmt.Errorf("%w: it is no bare receipt of a node: use receipt.Verify",
 			receipt.ErrMalformed)
 	}

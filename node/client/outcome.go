@@ -1,13 +1,16 @@
 package client
 
 import (
+	"context"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 
 	"concordat/ledger/answer"
 	"concordat/ledger/proof"
+	"concordat/ledger/receipt"
 )
 
 // The outcomes of a call that did not commit. Test for them with errors.Is.
@@ -43,23 +46,80 @@ func (e *CallError) Unwrap() []error { return []error{e.Outcome, e.Cause} }
 type Result struct {
 	Answer
 	// Proof is the file for Verify and `concordat receipt verify`. It is a bare receipt if the
-	// endpoint is not provable, and nil if the answer came without a receipt.
+	// endpoint is not provable. It is nil if such an endpoint wrote nothing, and if the answer came
+	// without a receipt, or with one that does not fit it.
 	Proof []byte
 }
 
 // JSON decodes the body into v.
 func (r *Result) JSON(v any) error { return json.Unmarshal(r.Body, v) }
 
-func newResult(request []byte, a *Answer) *Result {
-	r := &Result{Answer: *a}
-	receipt, err := base64.RawURLEncoding.DecodeString(a.Header.Get(receiptHeader))
-	if err != nil || len(receipt) == 0 {
-		return r
+// Wrote reports whether writes of the handler were committed. Nodes before 0.5.0 do not tell, nor
+// does any node in errors of its own.
+func (r *Result) Wrote() (wrote, known bool) {
+	said := r.Header.Get(WroteHeader)
+	return said == "yes", said != ""
+}
+
+// FirstStatus returns the status of the first answer, if a repeat got 409 ResponseNotStored in its
+// place. It is 0 otherwise, and if a node before 0.5.0 gave either answer.
+func (r *Result) FirstStatus() int { return firstStatus(&r.Answer) }
+
+// addProof gives the result of a call its proof, if it has one.
+func (c *call) addProof(ctx context.Context) {
+	r := c.result
+	if wrote, known := r.Wrote(); known && !wrote && r.Header.Get(answer.Header) == "" {
+		return // the receipt would be that of another request
 	}
-	r.Proof = receipt
-	if text := a.Header.Get(answer.Header); text != "" {
-		claims, _ := base64.RawURLEncoding.DecodeString(text) // Verify refuses damaged ones
-		r.Proof = proof.New(claims, request, a.Body, receipt).Marshal()
+	text, err := c.receiptOfResult(ctx)
+	if err == nil && len(text) > 0 {
+		r.Proof, err = assembleProof(c.body, &r.Answer, text)
 	}
-	return r
+	if err != nil {
+		c.client.failures.report(fmt.Errorf("%s %s: its result has no proof: %w", c.method, c.path, err))
+	}
+}
+
+// receiptOfResult fetches a receipt that did not fit the answer's head. It returns nil for none.
+func (c *call) receiptOfResult(ctx context.Context) ([]byte, error) {
+	if c.result.Header.Get(receiptAtHeader) == "" || c.fetchesReceipt {
+		return base64.RawURLEncoding.DecodeString(c.result.Header.Get(receiptHeader))
+	}
+	fetch := c.client.newCall(http.MethodGet, "/node/receipt?transaction_id="+c.result.TxID().String())
+	fetch.stale, fetch.skipsQueue, fetch.fetchesReceipt = true, true, true
+	r, err := fetch.run(ctx, []CallOption{limitRetries})
+	if err != nil {
+		return nil, err
+	}
+	return r.Body, nil
+}
+
+// assembleProof returns the file for Verify, after all its checks that need no signature. It does
+// not use the trusted certificate: behind a proxy that may be another one than the service's, and
+// claims cannot be fetched again.
+func assembleProof(request []byte, a *Answer, receiptText []byte) ([]byte, error) {
+	r, err := receipt.ParseEither(receiptText)
+	if err != nil {
+		return nil, err
+	}
+	if r.Components == nil {
+		return nil, errors.New("the receipt names no transaction")
+	}
+	if id, err := r.Components.TxID(); err != nil || id != a.TxID() {
+		return nil, errors.New("the receipt is that of another transaction")
+	}
+	text := a.Header.Get(answer.Header)
+	if text == "" {
+		return receiptText, nil
+	}
+	claimsText, _ := base64.RawURLEncoding.DecodeString(text) // Validate refuses damaged ones
+	p := proof.New(claimsText, request, a.Body, receiptText)
+	claims, err := p.Validate()
+	if err != nil {
+		return nil, err
+	}
+	if claims.Status != a.Status {
+		return nil, fmt.Errorf("its claims have the status %d", claims.Status)
+	}
+	return p.Marshal(), nil
 }

@@ -5,6 +5,7 @@ package client
 import (
 	"errors"
 	"net/http"
+	"strconv"
 	"strings"
 )
 
@@ -13,7 +14,11 @@ const (
 	readHeader    = "X-Concordat-Read"
 	receiptHeader = "X-Concordat-Receipt"
 	// readOnlyHeader keeps a GET from writing, which its retries would do again.
-	readOnlyHeader = "X-Concordat-Readonly"
+	readOnlyHeader    = "X-Concordat-Readonly"
+	firstStatusHeader = "X-Concordat-First-Status"
+	receiptAtHeader   = "X-Concordat-Receipt-At"
+	// limitHeader keeps the head of an answer within what proxies take by default.
+	limitHeader, headLimit = "X-Concordat-Header-Limit", "4096"
 	// keyHeader is not in its canonical form, which would let net/http resend the request unseen.
 	keyHeader = "idempotency-key"
 )
@@ -33,12 +38,14 @@ const (
 
 // callState is what a call demands, and what it knows of its attempts.
 type callState struct {
-	writes  bool
-	proof   bool
-	stale   bool   // a read need not be linearizable
-	key     string // "" for a read, and once it is dropped
-	ownKey  bool   // the program chose it
-	inDoubt bool   // an attempt may have written
+	writes         bool
+	proof          bool
+	stale          bool   // a read need not be linearizable
+	key            string // "" for a read, and once it is dropped
+	ownKey         bool   // the program chose it
+	inDoubt        bool   // an attempt may have written
+	persists       bool   // a read of an iterator also retries the refusals that pass
+	fetchesReceipt bool   // a read waits for a node that lacks the transaction
 }
 
 // setHeaders states the demands of the next attempt.
@@ -49,6 +56,9 @@ func (s *callState) setHeaders(h http.Header) {
 	}
 	if !s.writes {
 		h.Set(readOnlyHeader, "true")
+	}
+	if s.writes || s.proof {
+		h.Set(limitHeader, headLimit)
 	}
 	delete(h, keyHeader)
 	switch {
@@ -78,12 +88,24 @@ func (s *callState) afterAnswer(a *Answer) step {
 	e, failed := errors.AsType[*ServiceError](a.Err())
 	is := func(status int, code string) bool { return e.Status == status && e.Code == code }
 	namesTx := a.Header.Get(TxIDHeader) != ""
+	wrote := a.Header.Get(WroteHeader)
 	notExecuted := a.Header.Get(executedHeader) == "no" && !namesTx
 	switch {
 	case !s.writes && a.Status == http.StatusAccepted && a.Header.Get("Retry-After") != "":
 		return stepPoll
-	case !failed, is(http.StatusConflict, "ResponseNotStored") && namesTx:
+	case !failed:
 		return stepSucceed
+	case is(http.StatusConflict, "ResponseNotStored") && namesTx && wrote != "no":
+		if first := firstStatus(a); first == 0 || first/100 == 2 {
+			return stepSucceed
+		}
+		s.inDoubt = false
+		return stepRefuse
+	case s.persists && isPassingStatus(a.Status), s.fetchesReceipt && isReceiptPending(a):
+		return stepRetry
+	case wrote != "":
+		s.inDoubt = s.inDoubt && wrote != "yes" // no other attempt can write under a used key
+		return stepRefuse
 	case notExecuted && isRedirect(a):
 		return stepRedirect
 	case is(http.StatusBadRequest, "NotProvable") && notExecuted && s.writes && s.proof:
@@ -127,12 +149,24 @@ func (s *callState) outcome(last step) error {
 	return ErrNotRun
 }
 
+// firstStatus returns the status of the answer that a repeat has lost, 0 if that is not known.
+func firstStatus(a *Answer) int {
+	status, _ := strconv.Atoi(a.Header.Get(firstStatusHeader))
+	return status
+}
+
+// isPassingStatus reports whether a read that was refused with a status may succeed later.
+func isPassingStatus(status int) bool {
+	return status >= http.StatusInternalServerError || status == http.StatusRequestTimeout ||
+		status == http.StatusTooManyRequests
+}
+
 func isRedirect(a *Answer) bool {
 	return a.Status == http.StatusTemporaryRedirect || a.Status == http.StatusPermanentRedirect
 }
 
 // isFromHandler reports whether an error is certainly the application's, and not a node's.
 func isFromHandler(a *Answer) bool {
-	return a.Header.Get("X-Concordat-Error-Id") != "" ||
+	return a.Header.Get(WroteHeader) != "" || a.Header.Get("X-Concordat-Error-Id") != "" ||
 		a.Header.Get("X-Concordat-Unproven") != "" || a.Header.Get(receiptHeader) != ""
 }

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -37,10 +36,10 @@ func AllowStale() CallOption { return func(c *call) { c.stale = true } }
 // Submit sends a write and waits for its commit. It retries at other nodes wherever that cannot
 // write twice (docs/spec/clients.md), until the context's deadline, or else for a minute, after
 // which only an attempt whose bytes still move goes on. A body of the type []byte or string is sent
-// as it is, nil is none, and any other is encoded as JSON.
+// as it is, nil is none, and any other is encoded as JSON, unless that would lose a part of it.
 //
 // Every error is a *CallError. A result has a status of 2xx, or 409 if the write is committed but
-// its answer was lost and too large to store.
+// its answer was lost and too large to store: see Result.FirstStatus.
 func (c *Client) Submit(ctx context.Context, method, path string, body any,
 	options ...CallOption) (*Result, error) {
 	w := c.newCall(strings.ToUpper(method), path)
@@ -69,7 +68,7 @@ func (r *request) setBody(body any) (err error) {
 		r.body = []byte(body)
 	default:
 		r.header.Set("Content-Type", "application/json")
-		r.body, err = json.Marshal(body)
+		r.body, err = marshalBody(body)
 	}
 	return err
 }

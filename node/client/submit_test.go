@@ -1,6 +1,8 @@
 package client
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,6 +32,7 @@ type mockAttempt struct {
 	Wait, Fail, Code, Message, Body string
 	Status                          int
 	Headers                         map[string]string
+	Replies                         bool // it names the attempt
 }
 
 func (m mockNodes) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -44,7 +47,11 @@ func (m mockNodes) RoundTrip(r *http.Request) (*http.Response, error) {
 	for name, value := range a.Headers {
 		w.Header().Set(name, value)
 	}
+	if a.Replies {
+		w.Header().Set(replyToHeader, r.Header.Get(AttemptHeader))
+	}
 	if a.Body != "" {
+		w.WriteHeader(cmp.Or(a.Status, http.StatusOK))
 		w.WriteString(a.Body)
 	} else {
 		refusal(a.Status, a.Code, a.Message)(w, r)
@@ -55,6 +62,7 @@ func (m mockNodes) RoundTrip(r *http.Request) (*http.Response, error) {
 func mockClient(t *testing.T, nodes mockNodes) *Client {
 	c := newTestService(t).client(0, "https://a.invalid", "https://b.invalid")
 	c.http.Transport = nodes
+	c.failures.tell = func(error) {}
 	return c
 }
 
@@ -65,11 +73,13 @@ type retryCase struct {
 }
 
 func TestRetryRules(t *testing.T) {
-	var vectors struct{ Cases []retryCase }
-	fixture.Decode(t, fixture.File(t, vectorsDir, "retries.json"), &vectors)
-	fixture.Equal(t, len(vectors.Cases) > 40, true)
-	for _, c := range vectors.Cases {
-		t.Run(c.Name, func(t *testing.T) { synctest.Test(t, c.run) })
+	for file, least := range map[string]int{"retries.json": 40, "replies.json": 15} {
+		var vectors struct{ Cases []retryCase }
+		fixture.Decode(t, fixture.File(t, vectorsDir, file), &vectors)
+		fixture.Equal(t, len(vectors.Cases) > least, true)
+		for _, c := range vectors.Cases {
+			t.Run(c.Name, func(t *testing.T) { synctest.Test(t, c.run) })
+		}
 	}
 }
 
@@ -158,10 +168,12 @@ func TestACancelledWriteIsUnknownOnceItIsSent(t *testing.T) {
 }
 
 func TestARetryHasTheSameSignatureAndToken(t *testing.T) {
-	var seen []string
+	var seen, attempts []string
 	var body []byte
 	c := mockClient(t, func(r *http.Request) mockAttempt {
 		body = fixture.Must(io.ReadAll(r.Body))(t)
+		attempts = append(attempts, r.Header.Get(AttemptHeader))
+		r.Header.Del(AttemptHeader)
 		seen = append(seen, fmt.Sprint(r.Header, body))
 		return mockAttempt{Status: map[string]int{"a.invalid": 504, "b.invalid": 200}[r.URL.Host]}
 	})
@@ -169,12 +181,14 @@ func TestARetryHasTheSameSignatureAndToken(t *testing.T) {
 	as := SignedBy(tempFile(t, user.PEM), tempFile(t, fixture.Must(user.Key.PEM())(t)))
 	c.caller.signer = fixture.Must(as.loadKey(&Options{}))(t)
 	c.caller.token = func(context.Context) (string, error) { return fmt.Sprintln(len(seen)), nil }
-	fixture.Must(c.Submit(t.Context(), "POST", "/app/pay", []int{5}))(t)
+	fixture.Must(c.Submit(t.Context(), "post", "/app/pay/é?to=a%2Fb", []int{5}))(t)
+	fixture.Equal(t, attempts[0] != attempts[1], true)
 	fixture.Equal(t, seen[1], seen[0])
 	fixture.Contains(t, seen[0], "[Bearer 0] Content-Type:[application/cose]")
 	signed := fixture.Must(cose.ParseUser(body))(t)
 	fixture.Check(t, signed.Verify(user.Key.Public()))
 	fixture.Equal(t, string(signed.Payload), "[5]")
+	fixture.Equal(t, signed.Method+" "+signed.Target, "POST /app/pay/%C3%A9?to=a%2Fb")
 
 	first := body
 	fixture.Must(c.Submit(t.Context(), "POST", "/app/pay", first, WithHeader("content-type", coseType)))(t)
@@ -187,14 +201,16 @@ func TestMistakesAreNotSent(t *testing.T) {
 		return fixture.Err(c.Submit(t.Context(), method, path, body, options...))
 	}
 	for want, err := range map[string]error{
-		"with a slash":     submit("POST", "@c.invalid/", nil),
-		"escape #":         submit("POST", "/notes/a#b", nil),
-		"URL escape":       submit("POST", "/100%", nil),
-		"use Read":         submit("get", "/", nil),
-		"unsupported type": submit("POST", "/", t.Name),
-		"a line of text":   submit("POST", "/", nil, WithKey("")),
-		"use WithKey":      submit("POST", "/", nil, WithHeader("x-idempotency-key", "k")),
-		"does not allow":   submit("POST", "/", nil, WithHeader("Authorization", "secret\nx")),
+		"with a slash":      submit("POST", "@c.invalid/", nil),
+		"escape #":          submit("POST", "/notes/a#b", nil),
+		"URL escape":        submit("POST", "/100%", nil),
+		"use Read":          submit("get", "/", nil),
+		"unsupported type":  submit("POST", "/", t.Name),
+		"no exported field": submit("POST", "/", map[string]any{"a": []any{bytes.NewBufferString("x")}}),
+		"not UTF-8":         submit("POST", "/", &struct{ Name string }{"\xff"}),
+		"a line of text":    submit("POST", "/", nil, WithKey("")),
+		"use WithKey":       submit("POST", "/", nil, WithHeader("x-idempotency-key", "k")),
+		"does not allow":    submit("POST", "/", nil, WithHeader("Authorization", "secret\nx")),
 	} {
 		fixture.Fails(t, err, want)
 		fixture.Fails(t, err, ErrNotRun)

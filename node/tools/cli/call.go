@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -221,6 +222,9 @@ func (f *callFlags) buildRequest() (http.Header, []byte, error) {
 	if f.committed {
 		header.Set("x-concordat-wait", "committed")
 	}
+	if f.receipt != "" { // so that the node says whether the request wrote
+		header.Set(client.AttemptHeader, rand.Text())
+	}
 	var body []byte
 	if name, ok := strings.CutPrefix(f.data, "@"); ok {
 		var err error
@@ -270,6 +274,9 @@ func (f *callFlags) saveReceipt(ctx context.Context, stderr io.Writer, c *client
 	id := response.TxID()
 	if id.IsZero() {
 		return fmt.Errorf("the answer names no transaction, so it has no receipt")
+	}
+	if response.Header.Get(client.WroteHeader) == "no" {
+		fmt.Fprintf(stderr, "warning: the request wrote nothing, so this is the receipt of transaction %s, the newest that it read, and proves nothing about the request\n", id)
 	}
 	err := commitwait.Wait(ctx, c, id, receiptTimeout, cmdutil.WaitPrinter(stderr))
 	if err != nil {

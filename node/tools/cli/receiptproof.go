@@ -87,6 +87,7 @@ func (f *proofFlags) extendVerifier(service receiptVerifier,
 			return nil, err
 		}
 		report.facts = receiptfile.DescribeAnswer(p, v.Answer)
+		report.Unsigned = p.Unsigned(v.Answer)
 		return v.Receipt, f.checkApp(v.Answer.App)
 	}, report, nil
 }
@@ -129,6 +130,8 @@ type answerReport struct {
 	Claims   json.RawMessage `json:"claims"`
 	Request  []byte          `json:"request_base64"`
 	Response []byte          `json:"response_base64"`
+	// Unsigned lists what the caller did not sign, out of method, target and body.
+	Unsigned []string `json:"unsigned"`
 	// AppMatch: the app is the one that --app or --pin names.
 	AppMatch bool `json:"app_match,omitempty"`
 	facts    []receiptfile.Fact

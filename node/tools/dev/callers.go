@@ -1,22 +1,29 @@
 package dev
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"net/http"
 	"time"
 
 	"concordat/ledger/cose"
 	"concordat/ledger/keys"
+	"concordat/node/client"
 )
 
-// signAs returns a payload as a request that a caller of the sandbox has signed.
-func (p *Page) signAs(caller string, payload []byte) ([]byte, error) {
-	cert, err := p.readCert(caller + certSuffix)
+// signRequest returns a payload as the message of a request, signed by its caller.
+func (p *Page) signRequest(m *pageRequest, payload []byte) ([]byte, error) {
+	target, err := client.Target(m.Path)
 	if err != nil {
 		return nil, err
 	}
-	pem, err := p.readCredential(caller + keySuffix)
+	cert, err := p.readCert(m.Caller + certSuffix)
+	if err != nil {
+		return nil, err
+	}
+	pem, err := p.readCredential(m.Caller + keySuffix)
 	if err != nil {
 		return nil, err
 	}
@@ -24,7 +31,10 @@ func (p *Page) signAs(caller string, payload []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	h := cose.RequestHeader{Kid: keys.CertID(cert.Raw), CreatedAt: cose.UnixSeconds(time.Now())}
+	h := cose.RequestHeader{
+		Kid: keys.CertID(cert.Raw), CreatedAt: cose.UnixSeconds(time.Now()),
+		Method: cmp.Or(m.Method, http.MethodGet), Target: target,
+	}
 	return cose.SignUser(rand.Reader, key, h, payload)
 }
 

@@ -313,7 +313,7 @@ func (p *Page) sendRequest(ctx context.Context, m *pageRequest) (*client.Answer,
 	}
 	body := []byte(m.Body)
 	if m.Sign {
-		if body, err = p.signAs(m.Caller, body); err != nil {
+		if body, err = p.signRequest(m, body); err != nil {
 			return nil, err
 		}
 		header.Set("Content-Type", "application/cose")

@@ -3,11 +3,11 @@ package receiptfile
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"concordat/ledger/answer"
 	"concordat/ledger/base/escape"
-	"concordat/ledger/cose"
 	"concordat/ledger/proof"
 )
 
@@ -42,11 +42,12 @@ func DescribeAnswer(p *proof.Proof, c *answer.Claims) []Fact {
 		facts = append(facts, Fact{"caller", anonymous})
 	}
 	facts = append(facts, Fact{"asked", escape.Exact(c.Method + " " + c.Target)})
-	if payload, signed := signedPayload(p.Request, c); signed {
-		facts = append(facts, describeBody("signed", "", payload)...)
+	if message := p.SignedRequest(c); message != nil {
+		facts = append(facts, describeBody("signed", "", message.Payload)...)
 	} else {
 		facts = append(facts, describeBody("request", c.Request.Type, p.Request)...)
 	}
+	facts = append(facts, describeUnsigned(p.Unsigned(c)))
 	if c.Signature.Size > 0 {
 		facts = append(facts,
 			Fact{"left out", "the request's signature, whose SHA-256 is " + c.Signature.Digest.Hex()})
@@ -94,17 +95,17 @@ func describeCredential(c answer.Credential) []Fact {
 	return []Fact{{"caller", text}, {"account", escape.Exact(c.Account)}}
 }
 
-// signedPayload returns the content of a request whose signature the node has verified.
-func signedPayload(body []byte, c *answer.Claims) (payload []byte, signed bool) {
-	signs := func(c answer.Credential) bool { return c.Policy == "user_cose_sign1" }
-	if !slices.ContainsFunc(c.Caller, signs) {
-		return nil, false
+// describeUnsigned says what the caller of a request has not signed.
+func describeUnsigned(parts []string) Fact {
+	switch {
+	case slices.Contains(parts, proof.PartBody):
+		return Fact{"unsigned", "the whole request: only the node vouches that this caller sent it"}
+	case len(parts) > 0:
+		return Fact{"unsigned", "the " + strings.Join(parts, " and the ") +
+			": the caller may have signed this body for another request, and anybody may have sent it here"}
 	}
-	message, err := cose.ParseSign1(body)
-	if err != nil {
-		return nil, false
-	}
-	return message.Payload, true
+	return Fact{"unsigned",
+		"only the headers, such as an idempotency key: the caller signed method, target and body"}
 }
 
 // describeBody gives what it says about a body a line of its own, which no body can imitate.

@@ -1,0 +1,119 @@
+// queue.go bounds the calls that run at once, and lets Close end them.
+
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const defaultMaxCalls = 64
+
+// ErrClosed is the cause of a call that Close has ended.
+var ErrClosed = errors.New("the client was closed")
+
+// callQueue gives calls their turns, in order.
+type callQueue struct {
+	slots    chan struct{}
+	answered atomic.Pointer[time.Time] // when a call last ended with the service's answer
+}
+
+func newCallQueue(maxCalls int) *callQueue {
+	if maxCalls <= 0 {
+		maxCalls = defaultMaxCalls
+	}
+	return &callQueue{slots: make(chan struct{}, maxCalls)}
+}
+
+// enter waits for a slot, after which leave must follow. Unless limit is zero, the wait ends then.
+// Each answer to another call moves the limit, so that a queue which moves never times out. enter
+// returns the limit as it is by then.
+func (q *callQueue) enter(ctx context.Context, limit time.Time) (time.Time, error) {
+	select {
+	case q.slots <- struct{}{}:
+		return limit, nil
+	default:
+	}
+	// The channel keeps the order of its senders, so the wait must be one select.
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	if !limit.IsZero() {
+		go q.cancelAtLimit(ctx, cancel, limit)
+	}
+	select {
+	case q.slots <- struct{}{}:
+		return q.extend(limit), nil
+	case <-ctx.Done():
+		return limit, fmt.Errorf("waiting behind other calls: %w", context.Cause(ctx))
+	}
+}
+
+func (q *callQueue) cancelAtLimit(ctx context.Context, cancel context.CancelCauseFunc,
+	limit time.Time) {
+	for ; time.Now().Before(limit); limit = q.extend(limit) {
+		select {
+		case <-time.After(time.Until(limit)):
+		case <-ctx.Done():
+			return
+		}
+	}
+	cancel(context.DeadlineExceeded)
+}
+
+func (q *callQueue) extend(limit time.Time) time.Time {
+	if last := q.answered.Load(); last != nil && !limit.IsZero() &&
+		last.Add(callTimeout).After(limit) {
+		return last.Add(callTimeout)
+	}
+	return limit
+}
+
+func (q *callQueue) leave(answered bool) {
+	if answered {
+		q.answered.Store(new(time.Now()))
+	}
+	<-q.slots
+}
+
+// runningCalls ends the calls that began before a Close. Its zero value is ready.
+type runningCalls struct {
+	mu     sync.Mutex
+	closed context.Context // nil until a call begins
+	close  context.CancelFunc
+}
+
+// untilClose returns a context that the next Close ends.
+func (r *runningCalls) untilClose() context.Context {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.closed == nil {
+		r.closed, r.close = context.WithCancel(context.Background())
+	}
+	return r.closed
+}
+
+func (r *runningCalls) endAll() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.closed != nil {
+		r.close()
+		r.closed = nil
+	}
+}
+
+// endWith returns a context that also ends with closed, and then has the cause ErrClosed.
+func endWith(ctx, closed context.Context) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	stop := context.AfterFunc(closed, func() { cancel(ErrClosed) })
+	if closed.Err() != nil {
+		cancel(ErrClosed) // at once, and not from another goroutine
+	}
+	return ctx, func() {
+		stop()
+		cancel(nil)
+	}
+}

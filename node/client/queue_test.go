@@ -1,0 +1,124 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"concordat/tests/fixture"
+)
+
+// hang holds a request until it is cancelled.
+func hang(r *http.Request) mockAttempt {
+	<-r.Context().Done()
+	return mockAttempt{Fail: "lost"}
+}
+
+func TestAQueueThatMovesNeverTimesOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var running, readers atomic.Int32
+		c := mockClient(t, func(r *http.Request) mockAttempt {
+			if r.Method == http.MethodGet {
+				readers.Add(1)
+				return hang(r)
+			}
+			defer running.Add(-1)
+			fixture.Equal(t, running.Add(1) <= defaultMaxCalls, true)
+			time.Sleep(4 * time.Second)
+			return mockAttempt{Status: 200}
+		})
+		var calls, waiting sync.WaitGroup
+		for range 2 * defaultMaxCalls {
+			waiting.Go(func() {
+				for _, err := range c.Events(t.Context(), "/app/events", "") {
+					t.Error(err)
+				}
+			})
+		}
+		synctest.Wait()
+		fixture.Equal(t, readers.Load(), 2*defaultMaxCalls)
+		began := time.Now()
+		for range 20 * defaultMaxCalls {
+			calls.Go(func() { fixture.Check(t, fixture.Err(c.Submit(t.Context(), "POST", "/pay", 1))) })
+		}
+		calls.Wait()
+		fixture.Equal(t, time.Since(began), 80*time.Second)
+		c.Close()
+		waiting.Wait()
+	})
+}
+
+func TestAnOutageEndsQueuedCallsAfterAMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mockClient(t, func(*http.Request) mockAttempt { return mockAttempt{Fail: "connect"} })
+		began := time.Now()
+		var calls sync.WaitGroup
+		for range 3 * defaultMaxCalls {
+			calls.Go(func() {
+				fixture.Fails(t, fixture.Err(c.Submit(t.Context(), "POST", "/pay", 1)), ErrNotRun)
+			})
+		}
+		calls.Wait()
+		fixture.Equal(t, time.Since(began), callTimeout)
+	})
+}
+
+func TestCloseEndsRunningAndQueuedCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mockClient(t, hang)
+		c.queue = newCallQueue(1)
+		notYetRead := c.Events(t.Context(), "/app/events", "")
+		var calls sync.WaitGroup
+		for _, want := range []error{ErrUnknown, ErrNotRun} {
+			calls.Go(func() {
+				_, err := c.Submit(t.Context(), "POST", "/pay", 1)
+				fixture.Equal(t, errors.Is(err, want) && errors.Is(err, ErrClosed), true, err)
+			})
+			synctest.Wait()
+		}
+		began := time.Now()
+		c.Close()
+		calls.Wait()
+		for _, err := range notYetRead {
+			t.Error(err)
+		}
+		fixture.Equal(t, time.Since(began), 0)
+		c.http.Transport = mockNodes(func(*http.Request) mockAttempt { return mockAttempt{Status: 200} })
+		fixture.Must(c.Read(t.Context(), "/app/again"))(t)
+	})
+}
+
+func TestACancelledCallCountsAgainstItsNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mockClient(t, func(r *http.Request) mockAttempt {
+			if r.URL.Host == "a.invalid" {
+				return hang(r)
+			}
+			return mockAttempt{Status: 200}
+		})
+		for _, fails := range []bool{true, false} {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			fixture.Equal(t, fixture.Err(c.Submit(ctx, "POST", "/pay", 1)) != nil, fails)
+			cancel()
+		}
+	})
+}
+
+func TestANodeMayGoBackToAnOlderRelease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		replies := true
+		c := mockClient(t, func(*http.Request) mockAttempt {
+			return mockAttempt{Status: 200, Replies: replies}
+		}).At("https://a.invalid")
+		fixture.Must(c.Submit(t.Context(), "POST", "/pay", 1))(t)
+		replies = false
+		began := time.Now()
+		fixture.Must(c.Submit(t.Context(), "POST", "/pay", 1))(t)
+		fixture.Equal(t, time.Since(began).Truncate(time.Second), downgradeDelay)
+	})
+}
