@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 
@@ -20,6 +21,7 @@ type joinStarter struct {
 	*Node
 	target string // the node to ask
 	joiner *transfer.Joiner
+	given  []*x509.Certificate // of the operator's file; none if the node has found its service
 }
 
 // prepareJoin reads what a joining node needs before its request.
@@ -30,12 +32,12 @@ func (j *joinStarter) prepareJoin() error {
 	if err != nil {
 		return err
 	}
-	cert, err := keys.ParseCertPEM(text)
+	j.given, err = keys.ParseCertsPEM(text)
 	if err != nil {
 		return fmt.Errorf("%s: %s: %w: copy the service's certificate there", what,
 			j.opts.Config.Command.ServiceCert, err)
 	}
-	j.serviceCert.Store(cert)
+	j.serviceCert.Store(j.given[0])
 	if j.opts.Config.ServiceDataFile != "" {
 		j.opts.Log.Warn("service_data_json_file has no effect on a node that joins")
 	}
@@ -126,8 +128,8 @@ func (j *joinStarter) runJoin(ctx context.Context) error {
 		defer stop()
 		j.goBackground(func(context.Context) { j.pollArchive(joining) })
 	}
-	if given := j.serviceCert.Load(); keys.IsAuthority(given) {
-		service, err := join.CertifiedService(ctx, j.joiner.JoinConfig, given)
+	if len(j.given) > 0 {
+		service, err := join.ChooseService(ctx, j.joiner.JoinConfig, j.given)
 		if err != nil {
 			return err
 		}

@@ -18,6 +18,7 @@
 package audit
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -119,12 +120,44 @@ func Verify(dirs []string, o Options) (*Report, error) {
 	if o.MaxFindings <= 0 {
 		o.MaxFindings = DefaultMaxFindings
 	}
+	if len(keys.SplitCertsPEM(o.ServiceCert)) > 1 {
+		return verifyUnderEach(dirs, o)
+	}
 	for attempt := 1; ; attempt++ {
 		r, err := verifyOnce(dirs, o)
 		if err == nil || attempt == maxAttempts || !errors.Is(err, errFileVanished) {
 			return r, err
 		}
 	}
+}
+
+// verifyUnderEach audits under each of several certificates, until one proves the ledger. If none
+// does, the report is the one that proves most, or else has the fewest faults.
+func verifyUnderEach(dirs []string, o Options) (*Report, error) {
+	if _, err := keys.ParseCertsPEM(o.ServiceCert); err != nil {
+		return nil, fmt.Errorf("the service certificate: %w", err)
+	}
+	faults := func(r *Report) int { return r.invalidCount + r.unprovenCount }
+	var best *Report
+	trial := o
+	trial.Seen = nil // the caller sees each entry once
+	for _, trial.ServiceCert = range keys.SplitCertsPEM(o.ServiceCert) {
+		r, err := Verify(dirs, trial)
+		if err != nil {
+			return nil, err
+		}
+		if best == nil || r.OK() ||
+			cmp.Or(cmp.Compare(r.provenThrough, best.provenThrough), faults(best)-faults(r)) > 0 {
+			best, o.ServiceCert = r, trial.ServiceCert
+		}
+		if r.OK() {
+			break
+		}
+	}
+	if o.Seen == nil {
+		return best, nil
+	}
+	return Verify(dirs, o)
 }
 
 // verifyOnce is one attempt of Verify, on one listing of the directories.

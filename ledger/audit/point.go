@@ -141,12 +141,19 @@ func (s *pointState) signedBy() (Voucher, error) {
 
 // Belongs returns an error unless the ledger up to the point is proven to be that of the service
 // with this certificate, or of one that this authority certified. nodesSuffice accepts signatures
-// of nodes, as Options.NodeSignatures does.
+// of nodes, as Options.NodeSignatures does. Of several certificates one must fit.
 func (p *Point) Belongs(serviceCert []byte, nodesSuffice bool) error {
-	trusted, err := keys.ParseCertPEM(serviceCert)
+	trusted, err := keys.ParseCertsPEM(serviceCert)
 	if err != nil {
 		return fmt.Errorf("the service certificate: %w", err)
 	}
+	_, err = keys.TryEach(trusted, func(one *x509.Certificate) (*Point, error) {
+		return p, p.belongsTo(one, nodesSuffice)
+	})
+	return err
+}
+
+func (p *Point) belongsTo(trusted *x509.Certificate, nodesSuffice bool) error {
 	cert, err := keys.ParseCertPEM(p.ServiceCert())
 	if err != nil {
 		return fmt.Errorf("%w: its service: %w", ErrPoint, err)

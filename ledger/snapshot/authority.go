@@ -8,6 +8,21 @@ import (
 	"concordat/ledger/receipt"
 )
 
+// verifyReceipt verifies the snapshot's receipt under one of the certificates in a PEM text.
+func (s *Snapshot) verifyReceipt(trustedPEM []byte, o receipt.Options) (*receipt.Verdict, error) {
+	return keys.TryEach(keys.SplitCertsPEM(trustedPEM), func(one []byte) (*receipt.Verdict, error) {
+		service, err := s.resolveService(one)
+		if err != nil {
+			return nil, err
+		}
+		v, err := receipt.Verify(s.Proof, service, o)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+		}
+		return v, nil
+	})
+}
+
 // resolveService returns the certificate of the service that must have made the snapshot. That is
 // the trusted one, or for an authority the one that it certified in the snapshot's own tables.
 func (s *Snapshot) resolveService(trustedPEM []byte) ([]byte, error) {

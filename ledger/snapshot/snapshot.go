@@ -284,12 +284,9 @@ func (s *Snapshot) Verify(serviceCertPEM []byte, name Name,
 		return nil, fmt.Errorf("%w: its receipt is not about a snapshot with digest %s",
 			ErrInvalid, s.digest.Hex())
 	}
-	if serviceCertPEM, err = s.resolveService(serviceCertPEM); err != nil {
-		return nil, err
-	}
-	v, err := receipt.Verify(s.Proof, serviceCertPEM, o)
+	v, err := s.verifyReceipt(serviceCertPEM, o)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+		return nil, err
 	}
 	if v.Claims != s.digest {
 		return nil, fmt.Errorf("%w: its receipt is not about it", ErrInvalid)

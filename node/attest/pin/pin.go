@@ -19,8 +19,8 @@ import (
 
 // Pin describes the expected service.
 type Pin struct {
-	// Service is the service's certificate in PEM, or its authority's, which outlasts recoveries.
-	// Only its key counts, not its dates.
+	// Service has the service's certificate in PEM, its authority's, which outlasts recoveries, or
+	// both. Only their keys count, not their dates.
 	Service string `json:"service_certificate"`
 	Code    []Code `json:"code"`
 	// App is the digest of the JavaScript application, "" for none: see CheckApp and AllowsApp.
@@ -126,7 +126,7 @@ func Parse(text []byte) (*Pin, error) {
 	if err := json.Unmarshal(text, p); err != nil {
 		return nil, fmt.Errorf("this is not the pin of a service: %w", err)
 	}
-	if _, err := keys.ParseCertPEM([]byte(p.Service)); err != nil || len(p.Code) == 0 {
+	if _, err := keys.ParseCertsPEM([]byte(p.Service)); err != nil || len(p.Code) == 0 {
 		return nil, errors.New("this is not the pin of a service: it needs service_certificate and code")
 	}
 	digest, _ := hex.DecodeString(p.App)

@@ -52,8 +52,10 @@ func fetchNetworkInfo(ctx context.Context, c Config) ([]byte, error) {
 	}
 }
 
-func newCertPool(cert *x509.Certificate) *x509.CertPool {
+func newCertPool(certs ...*x509.Certificate) *x509.CertPool {
 	p := x509.NewCertPool()
-	p.AddCert(cert)
+	for _, cert := range certs {
+		p.AddCert(cert)
+	}
 	return p
 }

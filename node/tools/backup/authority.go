@@ -22,20 +22,53 @@ func parseAuthority(text []byte) *x509.Certificate {
 	return nil
 }
 
-// resolveService returns the certificate of the service whose ledger a run copies. For an authority
-// it is the one that the source proves. The chunks before it may end in a recovery, where no
-// service is certified. end is where the backup ends, or nil.
+// hasAuthority reports whether a PEM text has the certificate of an authority.
+func hasAuthority(text []byte) bool {
+	return slices.ContainsFunc(keys.SplitCertsPEM(text), func(one []byte) bool {
+		return parseAuthority(one) != nil
+	})
+}
+
+// resolveService returns the certificate of the service whose ledger a run copies. Of several
+// certificates the source must fit one. end is where the backup ends, or nil.
 func (j *Job) resolveService(ctx context.Context, end *audit.Point) ([]byte, error) {
-	authority := parseAuthority(j.ServiceCert)
-	if authority == nil {
-		return j.ServiceCert, nil
+	given := keys.SplitCertsPEM(j.ServiceCert)
+	return keys.TryEach(given, func(one []byte) ([]byte, error) {
+		if authority := parseAuthority(one); authority != nil {
+			return j.resolveAuthority(ctx, authority, end)
+		}
+		if len(given) == 1 {
+			return one, nil
+		}
+		return one, j.checkSourceIsOf(ctx, one)
+	})
+}
+
+// checkSourceIsOf only chooses among certificates: the audit of the run proves the choice.
+func (j *Job) checkSourceIsOf(ctx context.Context, service []byte) error {
+	switch from := j.From.(type) {
+	case *Remote:
+		present, err := from.Client.ServiceCertificate(ctx)
+		if err == nil && keyOf(string(present)) != keyOf(string(service)) {
+			err = fmt.Errorf("%w: the source is of another service", ErrRefused)
+		}
+		return err
+	case *Folders:
+		return from.VerifyNewestChunk(j.Staging, service)
 	}
+	return errors.New("this source needs a file with only the certificate of its service")
+}
+
+// resolveAuthority returns the certificate of the service that the source proves to be certified.
+// The chunks before it may end in a recovery, where no service is certified.
+func (j *Job) resolveAuthority(ctx context.Context, authority *x509.Certificate,
+	end *audit.Point) ([]byte, error) {
 	switch from := j.From.(type) {
 	case *Remote:
 		return from.certifiedService(ctx, authority)
 	case *Folders:
 		// nearly always the service is that of the last run, which saves the search
-		if end != nil && end.Belongs(j.ServiceCert, j.NodeSignatures) == nil &&
+		if end != nil && end.Belongs(keys.CertPEM(authority.Raw), j.NodeSignatures) == nil &&
 			from.VerifyNewestChunk(j.Staging, end.ServiceCert()) == nil {
 			return end.ServiceCert(), nil
 		}

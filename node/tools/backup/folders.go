@@ -143,7 +143,7 @@ func (f *Folders) Fetch(_ context.Context, o Object, to io.Writer) error {
 // before it. It refuses a ledger of another service at once. For an authority, Job.Run does this
 // once it knows the service.
 func (f *Folders) VerifyNewestChunk(staging string, service []byte) error {
-	if len(f.chunks) == 0 || parseAuthority(service) != nil {
+	if len(f.chunks) == 0 || hasAuthority(service) {
 		return nil
 	}
 	_, err := fetchAndVerifyEnd(context.Background(), f, f.chunks[len(f.chunks)-1].Name, staging,

@@ -15,6 +15,7 @@ import (
 
 	"concordat/ledger/audit"
 	"concordat/ledger/chunk"
+	"concordat/ledger/keys"
 	"concordat/ledger/snapshot"
 )
 
@@ -89,10 +90,13 @@ func (c *checkRun) loadMetadata(ctx context.Context) (err error) {
 		c.faults[manifestName] = errMissing
 	}
 	c.services = append([]string{c.storedCert}, m.Services...)
-	if parseAuthority(c.ServiceCert) == nil {
-		c.services = append(c.services, string(c.ServiceCert))
-		c.trusted.add(string(c.ServiceCert))
-	} else if m.Point != nil && c.trustAnchor().verifyPoint(m.Point) == nil {
+	for _, cert := range keys.SplitCertsPEM(c.ServiceCert) {
+		if parseAuthority(cert) == nil {
+			c.services = append(c.services, string(cert))
+			c.trusted.add(string(cert))
+		}
+	}
+	if hasAuthority(c.ServiceCert) && m.Point != nil && c.trustAnchor().verifyPoint(m.Point) == nil {
 		c.trusted.add(string(m.Point.ServiceCert())) // the point has the authority's signature
 	}
 	return nil

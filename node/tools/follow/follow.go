@@ -153,7 +153,7 @@ func (f *Follower) publishView(v *verifiedView) {
 // Open locks a folder, which may be missing, and audits what was written there after the last saved
 // state.
 func Open(ctx context.Context, o Options) (*Follower, error) {
-	if _, err := keys.ParseCertPEM(o.ServiceCert); err != nil {
+	if _, err := keys.ParseCertsPEM(o.ServiceCert); err != nil {
 		return nil, fmt.Errorf("the service's certificate: %w", err)
 	}
 	if len(o.MACKey) < minKeyBytes {

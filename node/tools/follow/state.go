@@ -80,10 +80,10 @@ func keyID(pem []byte) string {
 	return keys.CertKeyID(cert)
 }
 
-// isAuthority reports whether a PEM certificate is that of a certificate authority.
+// isAuthority reports whether a PEM text has the certificate of a certificate authority.
 func isAuthority(pem []byte) bool {
-	cert, err := keys.ParseCertPEM(pem)
-	return err == nil && keys.IsAuthority(cert)
+	certs, _ := keys.ParseCertsPEM(pem) // none after an error
+	return slices.ContainsFunc(certs, keys.IsAuthority)
 }
 
 // signersSince returns the key ids of the services that signed from a seqno on.

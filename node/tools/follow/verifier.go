@@ -14,6 +14,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/ledger/chunk"
+	"concordat/ledger/keys"
 	"concordat/node/tools/backup"
 	"concordat/node/tools/follow/internal/core"
 )
@@ -59,13 +60,15 @@ var errNotOpen = errors.New("the recovered service is not open yet")
 // verifySigner returns an error unless a service that the follower trusts signed at a point. That
 // is the one that it follows now, or the named one unless the follower has left it.
 func (v *verifier) verifySigner(at *audit.Point) (err error) {
+	named := v.opts.ServiceCert
 	if cert := v.trustedCert(); cert != nil {
 		err = at.Belongs(cert, v.opts.NodeSignatures)
 		if err == nil || !v.namesNewService() {
 			return err
 		}
+		named = v.newServices()
 	}
-	err = at.Belongs(v.opts.ServiceCert, v.opts.NodeSignatures)
+	err = at.Belongs(named, v.opts.NodeSignatures)
 	if err == nil && at.Recovers() {
 		return errNotOpen
 	}
@@ -75,8 +78,16 @@ func (v *verifier) verifySigner(at *audit.Point) (err error) {
 // namesNewService reports whether the given certificate is of a service that the follower has not
 // followed yet. An authority names only the first one: its word does not replace the checks of a
 // recovery.
-func (v *verifier) namesNewService() bool {
-	return !v.knowsService(v.opts.ServiceCert) && !isAuthority(v.opts.ServiceCert)
+func (v *verifier) namesNewService() bool { return v.newServices() != nil }
+
+// newServices returns those of the given certificates for which namesNewService holds.
+func (v *verifier) newServices() (pem []byte) {
+	for _, cert := range keys.SplitCertsPEM(v.opts.ServiceCert) {
+		if !v.knowsService(cert) && !isAuthority(cert) {
+			pem = append(pem, cert...)
+		}
+	}
+	return pem
 }
 
 // errUntrustedSigner: the entries are in order, but no trusted service signed them, or they were

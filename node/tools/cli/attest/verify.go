@@ -2,12 +2,14 @@ package attest
 
 import (
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -43,7 +45,8 @@ func (a app) verifyCmd() *cobra.Command {
 			"These nodes cannot prove who had the service's key before them: `concordat ledger show DIR --nodes` verifies every\n" +
 			"node that the ledger ever had.\n\n" +
 			"--pin names a file. If it does not exist, code, versions and certificate are written to it. If it exists, the service\n" +
-			"must still match it. Check the measurements before you pin them: only you know which code you expect.\n\n" +
+			"must still match it. Check the measurements before you pin them: only you know which code you expect. Without\n" +
+			"--service-cert the pin also has the service's authority, if there is one, so it outlasts recoveries.\n\n" +
 			"--recovered is for members, before they vote to open a recovered service. That service has a new certificate. Every\n" +
 			"node that has its secrets, removed nodes too, must run the pinned code.",
 		Example: "  concordat attest verify https://127.0.0.1:8000 --pin service.pin.json\n" +
@@ -87,6 +90,8 @@ type verifiedService struct {
 	Nodes   []verifiedNode `json:"nodes"`
 	App     string         `json:"app,omitempty"`    // if it was checked
 	Pinned  string         `json:"pinned,omitempty"` // the written file
+
+	authority []byte // that has certified the service; nil for none
 }
 
 func (a app) runVerify(ctx context.Context, f verifyFlags, url string) error {
@@ -124,6 +129,9 @@ func (a app) runVerify(ctx context.Context, f verifyFlags, url string) error {
 		return err
 	}
 	if f.pin != "" && expected == nil {
+		if f.cert == "" { // whoever names a certificate has chosen what to trust
+			observed.Service += string(out.authority)
+		}
 		if err := writePin(f.pin, observed); err != nil {
 			return err
 		}
@@ -175,7 +183,11 @@ func (f *verifyFlags) resolveServiceCert(ctx context.Context, url string,
 	case expected != nil:
 		return []byte(expected.Service), nil
 	}
-	return client.ServiceOf(ctx, url)
+	text, err := client.ServiceOf(ctx, url)
+	if err != nil {
+		return nil, err
+	}
+	return keys.SplitCertsPEM(text)[0], nil // no evidence would cover further ones
 }
 
 // evidenceLister fetches the evidence of a service's nodes.
@@ -185,16 +197,15 @@ type evidenceLister func(*client.Client, context.Context) ([]*client.Evidence, e
 // any other request.
 func verifyService(ctx context.Context, url string, v attest.Verifier, observed, expected *pin.Pin,
 	list evidenceLister) (*verifiedService, error) {
-	cert, err := keys.ParseCertPEM([]byte(observed.Service))
-	if err != nil {
-		return nil, fmt.Errorf("the service's certificate: %w", err)
-	}
-	out := &verifiedService{Service: observed.Service, ID: keys.CertKeyID(cert)}
 	if expected != nil {
-		if pinned, err := keys.ParseCertPEM([]byte(expected.Service)); err != nil ||
-			keys.CertKeyID(pinned) != out.ID {
+		observed.Service = keepPinned(observed.Service, expected.Service)
+		if observed.Service == "" {
 			return nil, cmdutil.Refused(errors.New("--service-cert is of another service than the pinned one"))
 		}
+	}
+	out := &verifiedService{}
+	if err := out.setService(observed.Service); err != nil {
+		return nil, err
 	}
 	verifyNode := func(e *client.Evidence) (*attest.Claims, error) {
 		c, err := pin.Verify(v, e)
@@ -231,8 +242,44 @@ func verifyService(ctx context.Context, url string, v attest.Verifier, observed,
 		}
 		out.Nodes = append(out.Nodes, verifiedNode{e.NodeID, newClaimsView(claims)})
 	}
+	if len(keys.SplitCertsPEM([]byte(observed.Service))) > 1 { // show the one that answered
+		present, err := c.ServiceCertificate(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if err := out.setService(string(present)); err != nil {
+			return nil, err
+		}
+	}
 	out.App = observed.App
-	return out, checkApp(ctx, c, observed)
+	if err := checkApp(ctx, c, observed); err != nil {
+		return nil, err
+	}
+	out.authority, err = c.AuthorityCertificate(ctx)
+	return out, err
+}
+
+// keepPinned returns those certificates of a PEM text whose keys a pin has.
+func keepPinned(given, pinned string) (kept string) {
+	pinnedCerts, _ := keys.ParseCertsPEM([]byte(pinned)) // none after an error
+	for _, text := range keys.SplitCertsPEM([]byte(given)) {
+		cert, err := keys.ParseCertPEM(text)
+		if err == nil && slices.ContainsFunc(pinnedCerts, func(p *x509.Certificate) bool {
+			return keys.CertKeyID(p) == keys.CertKeyID(cert)
+		}) {
+			kept += string(text)
+		}
+	}
+	return kept
+}
+
+func (s *verifiedService) setService(pem string) error {
+	cert, err := keys.ParseCertPEM([]byte(pem))
+	if err != nil {
+		return fmt.Errorf("the service's certificate: %w", err)
+	}
+	s.Service, s.ID = pem, keys.CertKeyID(cert)
+	return nil
 }
 
 func writePin(name string, p *pin.Pin) error {

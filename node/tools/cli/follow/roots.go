@@ -51,14 +51,16 @@ func (f *trustFlags) loadInto(t *witness.Trust) error {
 		if err != nil {
 			return cmdutil.UsageIfMalformed(err)
 		}
-		cert, err := keys.ParseCertPEM(text)
-		switch {
-		case err != nil:
+		certs, err := keys.ParseCertsPEM(text)
+		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
-		case i < len(f.services):
+		}
+		if i >= len(f.services) { // further ones are the member's issuers, and no members
+			t.Members = append(t.Members, keys.CertID(certs[0].Raw))
+			continue
+		}
+		for _, cert := range certs {
 			t.Services = append(t.Services, keys.CertKeyID(cert))
-		default:
-			t.Members = append(t.Members, keys.CertID(cert.Raw))
 		}
 	}
 	return nil

@@ -83,7 +83,7 @@ func (f *planFlags) loadOptions() (o recoveryplan.Options, err error) {
 	if err != nil {
 		return o, fmt.Errorf("the service's certificate: %w", cmdutil.UsageIfMalformed(err))
 	}
-	if o.Service, err = keys.ParseCertPEM(text); err != nil {
+	if _, err = keys.ParseCertsPEM(text); err != nil {
 		return o, fmt.Errorf("the service's certificate: %s: %w", f.serviceCert, err)
 	}
 	o.ServiceText = string(text)
@@ -118,12 +118,12 @@ func (a app) runPlan(ctx context.Context, f *planFlags, dirs []string) error {
 		return err
 	}
 	o.Progress = a.progressPrinter()
-	p, err := recoveryplan.Survey(ctx, dirs, o)
+	p, err := surveyUnderEach(ctx, dirs, o)
 	if err != nil {
 		return err
 	}
 	v := newPlanView(p)
-	v.Checked = o.Service != nil
+	v.Checked = o.ServiceText != ""
 	if err := a.Print(v, func(w io.Writer) { writePlan(w, p, v.Checked) }); err != nil {
 		return err
 	}
@@ -131,6 +131,25 @@ func (a app) runPlan(ctx context.Context, f *planFlags, dirs []string) error {
 		return cmdutil.Refused(errUnsafePlan)
 	}
 	return nil
+}
+
+// surveyUnderEach surveys the copies under each certificate of ServiceText. The plan is the first
+// of those whose best copy reaches farthest.
+func surveyUnderEach(ctx context.Context, dirs []string,
+	o recoveryplan.Options) (best *recoveryplan.Plan, err error) {
+	for _, text := range keys.SplitCertsPEM([]byte(o.ServiceText)) {
+		o.Service, _ = keys.ParseCertPEM(text) // nil for none; loadOptions has read them
+		o.ServiceText = string(text)
+		p, err := recoveryplan.Survey(ctx, dirs, o)
+		if err != nil {
+			return nil, err
+		}
+		if best == nil || p.Best != nil &&
+			(best.Best == nil || p.Best.LastSigned.Seqno > best.Best.LastSigned.Seqno) {
+			best = p
+		}
+	}
+	return best, nil
 }
 
 // progressInterval is the time between two lines about a long survey.
