@@ -42,10 +42,18 @@ func (s *ruledService) certify(authority keys.Issuer, cert []byte) func(*kv.Tx) 
 }
 
 func TestAnAuthorityNamesTheLedgerAndReplacesNoCheck(t *testing.T) {
+	_, stranger := newAuthority(t)
+	for _, before := range [][]byte{nil, stranger, slices.Concat(foundRuledService(t).followerOptions().ServiceCert, stranger)} {
+		testAuthorityReplacesNoCheck(t, before)
+	}
+}
+
+// testAuthorityReplacesNoCheck trusts a file that has other certificates before the authority's.
+func testAuthorityReplacesNoCheck(t *testing.T, before []byte) {
 	authority, cert := newAuthority(t)
 	s := foundRuledService(t)
 	o := s.followerOptions()
-	o.ServiceCert = cert
+	o.ServiceCert = slices.Concat(before, cert)
 	fixture.Equal(t, approveOnce(t, o, nil, s).Verified, "", "before it is certified")
 	s.commit(s.certify(authority, cert))
 	fixture.Equal(t, approveOnce(t, o, nil, s).Verified, s.last.String())
@@ -55,7 +63,7 @@ func TestAnAuthorityNamesTheLedgerAndReplacesNoCheck(t *testing.T) {
 	next := s.recovered().open(1, 2)
 	for _, c := range []struct{ source, verified *ruledService }{{unapproved, s}, {next, next}} {
 		again, fresh := s.followerOptions(), s.followerOptions()
-		again.ServiceCert, fresh.ServiceCert = cert, cert
+		again.ServiceCert, fresh.ServiceCert = o.ServiceCert, o.ServiceCert
 		fixture.Check(t, os.CopyFS(again.Dir, os.DirFS(o.Dir)))
 		fixture.Equal(t, approveOnce(t, again, nil, c.source).Verified, c.verified.last.String())
 		fixture.Equal(t, approveOnce(t, fresh, nil, c.source).Verified, c.verified.last.String())

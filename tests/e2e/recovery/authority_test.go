@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"crypto/rand"
 	"encoding/json"
 	"os/exec"
 	"path/filepath"
@@ -11,11 +12,13 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/keys"
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
 	"concordat/node/client"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 	"concordat/tests/fixture/ports"
 	"concordat/tests/service"
 )
@@ -107,6 +110,15 @@ func TestAuthorityOutlastsRecoveries(t *testing.T) {
 	ca := fixture.Save(t, "ca_cert.pem", fetchAuthority(t, first).Cert)
 	s.WriteValues(first, 2)
 	verifyUnderAuthority(t, s, first, ca)
+	pin := filepath.Join(t.TempDir(), "pin.json")
+	verifyPinned := func(n *drill.Node) {
+		runExpecting(t, 0, "attest", "verify", fixture.Must(n.URL())(t), "--allow=virtual", "--pin", pin)
+		c := fixture.Must(client.Connect([]string{fixture.Must(n.URL())(t)}, pin, client.Credential{}))(t)
+		defer c.Close()
+		fixture.Must(c.Read(t.Context(), "/node/commit"))(t)
+		fixture.Must(client.Verify(fetchNewestReceipt(t, s, n), fixture.File(t, pin), client.Expect{}))(t)
+	}
+	verifyPinned(first)
 	s.KillAll()
 
 	n := s.Recover(first.Files())
@@ -118,6 +130,7 @@ func TestAuthorityOutlastsRecoveries(t *testing.T) {
 	s.Reopen(n, s.Members[0])
 	s.WriteValues(n, 2)
 	verifyUnderAuthority(t, s, n, ca)
+	verifyPinned(n)
 	checkKeyUnreadable(t, s, n)
 	verifyCOSEWithCCF(t, s, n)
 	var snapshots []string
@@ -195,19 +208,40 @@ ccf.receipt.verify_cose(receipt, load(cert).public_key(), bytes(32))
 	fixture.Check(t, err, string(out))
 }
 
+// afterStrangers returns a file with the certificates of another authority, of another service, and
+// of some files.
+func afterStrangers(t *testing.T, files ...string) string {
+	valid := keys.ValidForDays(time.Now().Add(-time.Hour), 2)
+	text := slices.Concat(fixture.Must(keys.AuthorityCert(rand.Reader, pki.Key(t), valid))(t),
+		pki.Service(t, valid).PEM)
+	for _, name := range files {
+		text = append(text, fixture.File(t, name)...)
+	}
+	return fixture.Save(t, "several.pem", text)
+}
+
 // verifyFilesUnderAuthority runs the offline tools on the files of a node that has ended.
 func verifyFilesUnderAuthority(t *testing.T, s *drill.Service, n *drill.Node,
 	ca, snapshotFile string) {
 	t.Helper()
-	files, backup := n.Files(), filepath.Join(s.Dir, "backup")
-	copying := []string{"backup", "run", backup, "--ledger", files.Ledger}
+	files := n.Files()
+	for _, trusted := range []string{ca, afterStrangers(t, ca), afterStrangers(t, s.CertFile())} {
+		backup := filepath.Join(t.TempDir(), "backup")
+		copying := []string{"backup", "run", backup, "--ledger", files.Ledger}
+		for _, args := range [][]string{
+			{"ledger", "verify", files.Ledger},
+			{"ledger", "show", files.Ledger, "--governance", "--replay"},
+			{"snapshot", "verify", snapshotFile},
+			copying, copying, {"backup", "verify", backup}, {"recover", "plan", n.Dir},
+		} {
+			runExpecting(t, 0, append(args, "--service-cert", trusted)...)
+		}
+	}
 	for _, args := range [][]string{
-		{"ledger", "verify", files.Ledger},
-		{"ledger", "show", files.Ledger, "--governance", "--replay"},
-		{"snapshot", "verify", snapshotFile},
-		copying, copying, {"backup", "verify", backup}, {"recover", "plan", n.Dir},
+		{"ledger", "verify", files.Ledger}, {"snapshot", "verify", snapshotFile},
+		{"recover", "plan", n.Dir},
 	} {
-		runExpecting(t, 0, append(args, "--service-cert", ca)...)
+		runExpecting(t, 4, append(args, "--service-cert", afterStrangers(t))...)
 	}
 	key := fixture.Save(t, "key.pem", fixture.Must(s.Members[0].Encryption.PEM())(t))
 	_, shown := service.Run(t, "ledger", "show", files.Ledger, "--recovery-key", key)
@@ -237,7 +271,7 @@ func TestAuthorityComesAndGoes(t *testing.T) {
 	})
 
 	s.Adjust = func(config map[string]any) {
-		service.ConfigObject(config, "command")["service_certificate_file"] = ca
+		service.ConfigObject(config, "command")["service_certificate_file"] = afterStrangers(t, ca)
 	}
 	second := s.Add(first, drill.NodeFiles{Snapshots: first.Files().Snapshots})
 	s.WaitOpen()
