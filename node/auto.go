@@ -201,12 +201,12 @@ func (a *autoStarter) HasSealed(tx *kv.Tx) bool {
 // ShowServices implements boot.Node.
 func (a *autoStarter) ShowServices(l lineage.Lineage) { a.recovery.PublishServices(l) }
 
-// NamedCertificate implements boot.Node. A file that cannot be read is as none: the node then says
+// NamedCertificates implements boot.Node. A file that cannot be read is as none: the node then says
 // that it waits for one.
-func (a *autoStarter) NamedCertificate() *x509.Certificate {
+func (a *autoStarter) NamedCertificates() []*x509.Certificate {
 	text, _ := a.opts.configDir().ReadText("", a.opts.Config.Command.ServiceCert, "")
-	cert, _ := keys.ParseCertPEM(text)
-	return cert
+	certs, _ := keys.ParseCertsPEM(text)
+	return certs
 }
 
 // KeepCertificate implements boot.Node. It leaves the certificate of an authority as it is.
@@ -217,8 +217,8 @@ func (a *autoStarter) KeepCertificate(pem string) {
 	}
 	a.keptCert = pem
 	service, err := keys.ParseCertPEM([]byte(pem))
-	if named := a.NamedCertificate(); err != nil ||
-		named != nil && (named.Equal(service) || keys.IsAuthority(named)) {
+	if named := a.NamedCertificates(); err != nil ||
+		slices.ContainsFunc(named, service.Equal) || slices.ContainsFunc(named, keys.IsAuthority) {
 		return
 	}
 	path := a.opts.resolvePath(name)

@@ -39,9 +39,9 @@ type Node interface {
 	VouchesForOrigin() bool
 	// HasSealed reports whether its machine can open the newest secret of a state.
 	HasSealed(*kv.Tx) bool
-	// NamedCertificate reads command.service_certificate_file, nil if there is none.
+	// NamedCertificates reads command.service_certificate_file, nil if there is none.
 	// KeepCertificate keeps that file current.
-	NamedCertificate() *x509.Certificate
+	NamedCertificates() []*x509.Certificate
 	KeepCertificate(pem string)
 	// ShowServices tells nodes with self_healing_open which services the disk has.
 	ShowServices(lineage.Lineage)
@@ -225,7 +225,7 @@ func (b *Boot) verified(r *response) Seen {
 	if b.disk == nil || r.ServiceCert == "" {
 		return r.Seen
 	}
-	b.trust.named = b.cfg.Node.NamedCertificate() // the operator may bring it at any time
+	b.trust.named = b.cfg.Node.NamedCertificates() // the operator may bring it at any time
 	if err := b.trust.verify(r); err != nil {
 		r.Doubt = err.Error()
 	} else {

@@ -18,7 +18,8 @@ import (
 type trust struct {
 	// service and authority are those of the ledger here, and named is the operator's file. Each
 	// may be nil.
-	service, authority, named *x509.Certificate
+	service, authority *x509.Certificate
+	named              []*x509.Certificate
 	// state has the code that the ledger here lists.
 	state    *kv.Store
 	evidence attest.Verifier
@@ -46,12 +47,12 @@ func (t *trust) verify(r *response) error {
 // some certificates.
 func (t *trust) knows(key string, endorsements []*x509.Certificate) bool {
 	hasKey := func(c *x509.Certificate) bool { return c != nil && keys.CertKeyID(c) == key }
-	if hasKey(t.service) || hasKey(t.named) {
+	if hasKey(t.service) || slices.ContainsFunc(t.named, hasKey) {
 		return true
 	}
 	return slices.ContainsFunc(endorsements, func(e *x509.Certificate) bool {
-		return hasKey(e) && (t.authority != nil && keys.IsCertifiedBy(e, t.authority) ||
-			t.named != nil && keys.IsCertifiedBy(e, t.named))
+		certifies := func(by *x509.Certificate) bool { return keys.IsCertifiedBy(e, by) }
+		return hasKey(e) && (certifies(t.authority) || slices.ContainsFunc(t.named, certifies))
 	})
 }
 

@@ -66,18 +66,18 @@ func TestWhatANodeJoinsIsVerified(t *testing.T) {
 		fails string
 	}{
 		"the ledger's service":          {trust{service: service.Cert}, open(node.Cert), ""},
-		"the operator's service":        {trust{named: service.Cert}, open(node.Cert), ""},
+		"the operator's service":        {trust{named: []*x509.Certificate{node.Cert, service.Cert}}, open(node.Cert), ""},
 		"the ledger's authority":        {trust{authority: authority.Cert}, open(node.Cert, certified), ""},
-		"the operator's authority":      {trust{named: authority.Cert}, open(node.Cert, certified), ""},
+		"the operator's authority":      {trust{named: []*x509.Certificate{node.Cert, authority.Cert}}, open(node.Cert, certified), ""},
 		"no endorsement":                {trust{service: old.Cert, authority: authority.Cert}, open(node.Cert), file},
 		"another service's endorsement": {trust{authority: authority.Cert}, open(node.Cert, pki.Parse(t, certify(old))), file},
-		"a service as authority":        {trust{named: old.Cert}, open(node.Cert, byService), file},
+		"a service as authority":        {trust{named: []*x509.Certificate{old.Cert}}, open(node.Cert, byService), file},
 		"no TLS":                        {trust{service: service.Cert}, open(), "no certificate"},
 		"a stranger's node":             {trust{service: service.Cert}, open(stranger.Endorse(t, node.Key, valid).Cert), "no certificate"},
 		"a successor":                   {trust{service: old.Cert}, offer(old, good, nil), ""},
 		"of a certified service":        {trust{authority: authority.Cert}, offer(old, good, certify(old)), ""},
 		"of an unknown service":         {trust{service: old.Cert, authority: authority.Cert}, offer(stranger, good, certify(old)), file},
-		"without an offer":              {trust{service: old.Cert, named: service.Cert}, offer(old, nil, nil), "does not vouch"},
+		"without an offer":              {trust{service: old.Cert, named: []*x509.Certificate{node.Cert, service.Cert}}, offer(old, nil, nil), "does not vouch"},
 		"of other code":                 {trust{service: old.Cert}, offer(old, evidence("other", node.Key), nil), "host data"},
 		"with another key's evidence":   {trust{service: old.Cert}, offer(old, evidence("listed", pki.Key(t)), nil), "public key"},
 	} {
