@@ -9,8 +9,8 @@ import (
 // maxBundleBytes bounds a file of several certificates. It holds a system's list of authorities.
 const maxBundleBytes = 1 << 20
 
-// SplitCertsPEM returns each certificate of a PEM text as a text of its own, in order. It reads none
-// of them. A text with at most one is returned as it is, so the result is never empty.
+// SplitCertsPEM returns each certificate of a PEM text as a text of its own, in order. It reads
+// none of them. A text with at most one is returned as it is, so the result is never empty.
 func SplitCertsPEM(text []byte) (list [][]byte) {
 	begin := []byte("-----BEGIN ")
 	if len(text) > maxBundleBytes || bytes.Count(text, begin) < 2 {
@@ -47,7 +47,8 @@ func ParseCertsPEM(text []byte) ([]*x509.Certificate, error) {
 
 // TryEach returns the first result that try gives without an error, for the trust anchors of one
 // file in their order. Otherwise its error has each reason that differs from the one before.
-func TryEach[Anchor, Result any](anchors []Anchor, try func(Anchor) (Result, error)) (Result, error) {
+func TryEach[Anchor, Result any](anchors []Anchor,
+	try func(Anchor) (Result, error)) (Result, error) {
 	var none Result
 	var reasons, last error
 	for i, anchor := range anchors {

@@ -27,7 +27,7 @@ func Auth(policies ...Policy) Option {
 }
 
 // SignedTarget makes UserCOSESign1 refuse a message whose signature does not cover method and
-// target. Without it, whoever holds such a message can send it to any endpoint with that policy.
+// target. Without it, anybody with such a message can send it to any endpoint with that policy.
 func SignedTarget() Option { return func(e *endpoint) { e.signedTarget = true } }
 
 // Forward says what a backup does with a request on an interface that does not redirect. By default

@@ -81,7 +81,8 @@ func (c *call) run(ctx context.Context, options []CallOption) (*Result, error) {
 	return nil, e
 }
 
-// takeTurn waits in the client's queue, makes all attempts, and returns the step that ends the call.
+// takeTurn waits in the client's queue, makes all attempts, and returns the step that ends the
+// call.
 func (c *call) takeTurn(ctx context.Context) (last step) {
 	if queue := c.client.queue; !c.skipsQueue {
 		if c.lastAttemptBy, c.cause = queue.enter(ctx, c.lastAttemptBy); c.cause != nil {
@@ -192,7 +193,7 @@ func (c *call) attempt(ctx context.Context, target string) step {
 		return c.afterFailure(connection.Load() != nil)
 	}
 	if c.pause = retryAfter(a); c.persists && a.Status == http.StatusTooManyRequests {
-		c.pause = retryAfter(&Answer{Status: http.StatusServiceUnavailable, Header: a.Header})
+		c.pause = askedPause(a)
 	}
 	c.result, c.cause = &Result{Answer: *a}, cmp.Or(a.Err(), errNotReady)
 	return c.afterAnswer(a)
@@ -215,7 +216,7 @@ func (c *call) checkReply(target, attempt string, a *Answer, over *httptrace.Got
 func (c *call) noteFailure() {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](c.cause)
 	_, answered := errors.AsType[*ServiceError](c.cause)
-	c.needsPerson = c.needsPerson || untrusted ||
-		answered && c.result.Status >= http.StatusInternalServerError && isFromHandler(&c.result.Answer)
+	appFails := answered && c.result.Status >= 500 && isFromHandler(&c.result.Answer)
+	c.needsPerson = c.needsPerson || untrusted || appFails
 	c.client.failures.report(c.cause)
 }

@@ -101,7 +101,8 @@ func (s Settings) newClient(o Options) (*Client, error) {
 	c := &Client{
 		retryTimeout: o.Retry, busyTimeout: o.RetryBusy, maxBodyBytes: o.MaxAnswer,
 		cert: o.ServiceCert, progress: o.Progress,
-		queue: newCallQueue(s.MaxCalls), repliers: &repliers{}, failures: &failureLog{tell: s.OnError},
+		queue: newCallQueue(s.MaxCalls), repliers: &repliers{},
+		failures: &failureLog{tell: s.OnError},
 	}
 	for url := range strings.SplitSeq(o.URL, ",") {
 		if err := c.parseAndAddURL(strings.TrimSpace(url)); err != nil {
@@ -171,8 +172,8 @@ func (c *Client) At(url string) *Client {
 
 func newTransport(conf *tls.Config) *http.Transport {
 	return &http.Transport{
-		TLSClientConfig: conf, MaxIdleConnsPerHost: maxIdleConnections, IdleConnTimeout: idleTimeout,
-		ForceAttemptHTTP2: true, DialContext: dial,
+		TLSClientConfig: conf, MaxIdleConnsPerHost: maxIdleConnections,
+		IdleConnTimeout: idleTimeout, ForceAttemptHTTP2: true, DialContext: dial,
 	}
 }
 

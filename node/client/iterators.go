@@ -125,8 +125,8 @@ const maxHopelessCalls = 5
 
 // Events yields the events after a cursor, or all for "", and waits for more. It outlasts outages,
 // and reports their failures to Settings.OnError. An error ends the sequence: a refusal other than
-// 408, 429 and 5xx, five minutes of an untrusted certificate or of the application's 5xx, or the end
-// of the context. Close ends it without an error.
+// 408, 429 and 5xx, five minutes of an untrusted certificate or of the application's 5xx, or the
+// end of the context. Close ends it without an error.
 func (c *Client) Events(ctx context.Context, path,
 	after string) iter.Seq2[PrivateEvent, error] {
 	closed := c.running.untilClose()

@@ -18,8 +18,8 @@ type Expect struct {
 	Claims []byte
 	// App is the digest of the JavaScript application that members deployed.
 	App string
-	// Majority and Quantum demand co-signatures: by a majority of the nodes that Anchors name, and by
-	// the service's ML-DSA key. Anchors alone demand the majority.
+	// Majority and Quantum demand co-signatures: by a majority of the nodes that Anchors name, and
+	// by the service's ML-DSA key. Anchors alone demand the majority.
 	Majority, Quantum bool
 	// Anchors is the answer of a node that you trust to GET /node/service/anchors.
 	Anchors []byte

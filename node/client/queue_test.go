@@ -44,7 +44,9 @@ func TestAQueueThatMovesNeverTimesOut(t *testing.T) {
 		fixture.Equal(t, readers.Load(), 2*defaultMaxCalls)
 		began := time.Now()
 		for range 20 * defaultMaxCalls {
-			calls.Go(func() { fixture.Check(t, fixture.Err(c.Submit(t.Context(), "POST", "/pay", 1))) })
+			calls.Go(func() {
+				fixture.Check(t, fixture.Err(c.Submit(t.Context(), "POST", "/pay", 1)))
+			})
 		}
 		calls.Wait()
 		fixture.Equal(t, time.Since(began), 80*time.Second)
@@ -88,7 +90,9 @@ func TestCloseEndsRunningAndQueuedCalls(t *testing.T) {
 			t.Error(err)
 		}
 		fixture.Equal(t, time.Since(began), 0)
-		c.http.Transport = mockNodes(func(*http.Request) mockAttempt { return mockAttempt{Status: 200} })
+		c.http.Transport = mockNodes(func(*http.Request) mockAttempt {
+			return mockAttempt{Status: 200}
+		})
 		fixture.Must(c.Read(t.Context(), "/app/again"))(t)
 	})
 }
@@ -101,10 +105,16 @@ func TestACancelledCallCountsAgainstItsNode(t *testing.T) {
 			}
 			return mockAttempt{Status: 200}
 		})
-		for _, fails := range []bool{true, false} {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			fixture.Equal(t, fixture.Err(c.Submit(ctx, "POST", "/pay", 1)) != nil, fails)
-			cancel()
+		for _, send := range []func(context.Context) error{
+			func(ctx context.Context) error { return fixture.Err(c.Submit(ctx, "POST", "/", 1)) },
+			func(ctx context.Context) error { return fixture.Err(c.Do(ctx, "GET", "/", nil, nil)) },
+		} {
+			c.preferred.Store(0)
+			for _, fails := range []bool{true, false} {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				fixture.Equal(t, send(ctx) != nil, fails)
+				cancel()
+			}
 		}
 	})
 }

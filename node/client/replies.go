@@ -18,8 +18,8 @@ const (
 
 	replyToHeader = "X-Concordat-Reply-To"
 
-	// downgradeDelay is how long an address must answer as an older node does, until it counts as one
-	// again.
+	// downgradeDelay is how long an address must answer as an older node does, until it counts as
+	// one again.
 	downgradeDelay = 30 * time.Second
 )
 

@@ -81,6 +81,11 @@ func retryAfter(a *Answer) time.Duration {
 	if a == nil || a.Status != http.StatusServiceUnavailable {
 		return 0
 	}
+	return askedPause(a)
+}
+
+// askedPause returns the pause in the header Retry-After, or 0.
+func askedPause(a *Answer) time.Duration {
 	seconds, err := strconv.ParseUint(a.Header.Get("Retry-After"), 10, 32)
 	if err != nil {
 		return 0
@@ -122,6 +127,9 @@ func (c *Client) tryEachNode(ctx context.Context,
 				c.preferred.Store(int64(at+1) % int64(len(urls))) // another node may know more
 			}
 			return a, retryable, nil
+		}
+		if ctx.Err() != nil { // a silent node must not use up the time of the next request too
+			c.preferred.Store(int64(at+1) % int64(len(urls)))
 		}
 		if ctx.Err() != nil || sent && !r.isIdempotent() {
 			return nil, false, err

@@ -26,7 +26,9 @@ func TestSamplesAreSafeToCopy(t *testing.T) {
 		fixture.Decode(t, fixture.File(t, file), &app)
 		for path, verbs := range app.Endpoints {
 			for verb, e := range verbs {
-				admits := func(policy string) bool { return strings.Contains(string(e.Policies), policy) }
+				admits := func(policy string) bool {
+					return strings.Contains(string(e.Policies), policy)
+				}
 				if e.Mode == "readwrite" && !e.Keyed && !admits("scheduler") {
 					t.Errorf("%s: %s %s lacks idempotency_key", file, verb, path)
 				}

@@ -48,7 +48,8 @@ func findService(body []byte, given []*x509.Certificate) *x509.Certificate {
 		if certified := keys.CertifiedService([]byte(network.Endorsement), cert); certified != nil {
 			return certified
 		}
-		if err == nil && !keys.IsAuthority(cert) && keys.CertKeyID(cert) == keys.CertKeyID(present) {
+		if err == nil && !keys.IsAuthority(cert) &&
+			keys.CertKeyID(cert) == keys.CertKeyID(present) {
 			return cert
 		}
 	}

@@ -10,8 +10,8 @@ import (
 )
 
 // This file decides what a response says about its request: that it did not run, or whether its
-// handler wrote (docs/spec/http.md, What happened to a request). It goes by what the node did, never
-// by what a handler answered.
+// handler wrote (docs/spec/http.md, What happened to a request). It goes by what the node did,
+// never by what a handler answered.
 
 // execution is how far a request has come.
 type execution struct {

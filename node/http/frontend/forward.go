@@ -11,6 +11,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/refusal"
 	"concordat/node/http/server"
+	"concordat/node/outputs"
 )
 
 // defaultForwardingTimeout is CCF's default for forwarding_timeout_ms.
@@ -159,7 +160,8 @@ func (c *Context) buildForwardedRequest(budget time.Duration) *ForwardedRequest 
 
 // handleForwardFailure answers when the primary did not. CCF's text for a timeout is not OData.
 func (c *Context) handleForwardFailure(ctx context.Context, id string, cause error) error {
-	c.Frontend.logger().Warn("forwarding a request", "primary", id, "err", cause)
+	c.Frontend.logger().WarnContext(outputs.OfRequest, "forwarding a request", "primary", id,
+		"err", cause)
 	timeout, timedOut := errors.AsType[forwardingTimeout](context.Cause(ctx))
 	switch {
 	case errors.Is(cause, refusal.ErrTooLargeToForward):
@@ -248,7 +250,7 @@ func (f *Frontend) Forwarded(call context.Context, raw []byte) ([]byte, error) {
 	f.serveWithRetries(c)
 	c.reportIgnoredKey()
 	c.reportExecution()
-	c.Resp.SetNodeHeaders("") // only the node that the client talks to names the attempt
+	c.Resp.SetExecutedHeader() // only the node that the client talks to names the attempt
 	if lease := c.Resp.Lease; lease != nil {
 		context.AfterFunc(call, lease.Release)
 	}

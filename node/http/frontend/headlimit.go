@@ -18,7 +18,8 @@ const (
 	// laterHeadBytes is room for what is added after the receipt: the status line, the length, the
 	// node's own headers, and those of an application's style.
 	laterHeadBytes = 384
-	// corsHeadBytes is room for the headers of CORS, without the origin and the names that they list.
+	// corsHeadBytes is room for the headers of CORS, without the origin and the names that they
+	// list.
 	corsHeadBytes = 192
 )
 

@@ -214,7 +214,9 @@ func (c *Context) storeResponse() error {
 		resp.Size()-proofHeaderSize(resp) > maxStoredResponse {
 		kind, resp = idempotency.KindTooLarge, notStoredResponse(resp.Status)
 	}
-	stored := ForwardedResponse{Status: resp.Status, Fields: resp.Fields, Body: resp.Body, Length: -1}
+	stored := ForwardedResponse{
+		Status: resp.Status, Fields: resp.Fields, Body: resp.Body, Length: -1,
+	}
 	response, err := stored.Marshal()
 	if err != nil {
 		return err

@@ -58,7 +58,8 @@ func (s *Store) findByAlias(l Ledger, tx *kv.Tx, r *Request) (*Row, error) {
 
 // loadAliases returns a map that never changes. It has each row that a snapshot shows, and that was
 // stored under other routes than the request's.
-func (s *Store) loadAliases(l Ledger, r *Request, snapshot ledger.Seqno) (map[Digest]Digest, error) {
+func (s *Store) loadAliases(l Ledger, r *Request,
+	snapshot ledger.Seqno) (map[Digest]Digest, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.enterView(l, r.View); err != nil {

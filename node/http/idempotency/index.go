@@ -15,10 +15,10 @@ import (
 // index in the primary's memory, which numbers the requests that have a key, finds their numbers
 // again, and holds for one view.
 //
-// Invariant: the index has the key of each row of the ring. It is read from the table at its first use in
-// a view, a key enters it before its row is submitted, and that row is sequenced in this view or
-// not at all. It may have keys without a row: their transactions run or have failed, or their rows
-// were replaced in the last lap.
+// Invariant: the index has the key of each row of the ring. It is read from the table at its first
+// use in a view, a key enters it before its row is submitted, and that row is sequenced in this
+// view or not at all. It may have keys without a row: their transactions run or have failed, or
+// their rows were replaced in the last lap.
 type Store struct {
 	slots uint64 // rows of the ring, and of the reserve
 

@@ -31,7 +31,9 @@ var emptyResponse = make([]byte, responseHeadSize+4)
 func (l *testLedger) submit(t *testing.T, s *Store, key, routes byte) (repeats bool) {
 	tx := l.Store.Begin()
 	defer tx.Release()
-	r := &Request{Key: Digest{key, routes}, Aliases: Aliases{{key, 1}}, Routes: uint64(routes), View: 2}
+	r := &Request{
+		Key: Digest{key, routes}, Aliases: Aliases{{key, 1}}, Routes: uint64(routes), View: 2,
+	}
 	if fixture.Must(s.Find(l, tx, r))(t) != nil {
 		return true
 	}
@@ -83,7 +85,8 @@ func TestTheFormatOfTheRingStays(t *testing.T) {
 func FuzzKeysAndRows(f *testing.F) {
 	f.Add([]byte("019b6b5c-4a10-7c3e-9f2d-5e8a1b7c9d04"))
 	f.Add([]byte("019b6b5c-4a10-7c3e-9f2d-5e8a1b7c9d--"))
-	f.Add(encodeReservedRow(1, storedRow{aliases: Aliases{{1}, {2}}, response: emptyResponse}.encode()))
+	seed := storedRow{aliases: Aliases{{1}, {2}}, response: emptyResponse}
+	f.Add(encodeReservedRow(1, seed.encode()))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if id := ParseUUID(string(b)); id != [16]byte{} {
 			text := fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])

@@ -211,7 +211,7 @@ func (c *conn) drainDeferred() error {
 func (c *conn) writeResponse(resp *Response, a requestTraits) error {
 	defer resp.releaseLease()
 	c.replaceInvalidResponse(resp)
-	resp.SetNodeHeaders(a.attempt)
+	resp.setNodeHeaders(a.attempt)
 	if p := c.iface.CORS; p != nil {
 		p.addHeaders(a.corsOrigin, resp)
 	}
@@ -444,7 +444,7 @@ func (c *conn) rejectRequest(f *requestFault) {
 	if f.kind == faultBody { // other refusals have no parsed request
 		traits = c.requestTraits()
 	}
-	c.resp.SetNodeHeaders(traits.attempt)
+	c.resp.setNodeHeaders(traits.attempt)
 	if p := c.iface.CORS; p != nil && f.kind == faultBody {
 		p.addHeaders(traits.corsOrigin, &c.resp)
 	}

@@ -42,10 +42,13 @@ func (r *Request) Attempt() string {
 	return name
 }
 
-// SetNodeHeaders makes the headers say what NotExecuted and Effect say, and names the attempt
+// SetExecutedHeader sets the node's headers of a response that names no attempt.
+func (r *Response) SetExecutedHeader() { r.setNodeHeaders("") }
+
+// setNodeHeaders makes the headers say what NotExecuted and Effect say, and names the attempt
 // unless that is "". It is the last step before a response leaves the node, so an application can
 // neither forge nor remove these headers.
-func (r *Response) SetNodeHeaders(attempt string) {
+func (r *Response) setNodeHeaders(attempt string) {
 	r.Fields = slices.DeleteFunc(r.Fields, func(f Field) bool {
 		return f.Name == HeaderExecuted || f.Name == HeaderWrote || f.Name == HeaderReplyTo
 	})

@@ -131,7 +131,7 @@ func (h *http2Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			setODataError(&resp, 500, "InternalError", err.Error())
 		}
 	}
-	resp.SetNodeHeaders(attempt)
+	resp.setNodeHeaders(attempt)
 	if p := iface.CORS; p != nil {
 		p.addHeaders(origin, &resp)
 	}

@@ -258,7 +258,7 @@ func newConn(s *Server, nc net.Conn, sess *Session) *conn {
 func (c *conn) rejectOverCap() {
 	setODataError(&c.resp, 503, "SessionCapExhausted", busyText)
 	c.resp.NotExecuted = true
-	c.resp.SetNodeHeaders("")
+	c.resp.SetExecutedHeader()
 	c.resp.announceClose()
 	c.out = appendResponse(c.out, &c.resp, false)
 	c.lingerAndClose()

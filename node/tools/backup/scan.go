@@ -96,7 +96,8 @@ func (c *checkRun) loadMetadata(ctx context.Context) (err error) {
 			c.trusted.add(string(cert))
 		}
 	}
-	if hasAuthority(c.ServiceCert) && m.Point != nil && c.trustAnchor().verifyPoint(m.Point) == nil {
+	if hasAuthority(c.ServiceCert) && m.Point != nil &&
+		c.trustAnchor().verifyPoint(m.Point) == nil {
 		c.trusted.add(string(m.Point.ServiceCert())) // the point has the authority's signature
 	}
 	return nil

@@ -43,7 +43,8 @@ func (s *ruledService) certify(authority keys.Issuer, cert []byte) func(*kv.Tx) 
 
 func TestAnAuthorityNamesTheLedgerAndReplacesNoCheck(t *testing.T) {
 	_, stranger := newAuthority(t)
-	for _, before := range [][]byte{nil, stranger, slices.Concat(foundRuledService(t).followerOptions().ServiceCert, stranger)} {
+	otherService := foundRuledService(t).followerOptions().ServiceCert
+	for _, before := range [][]byte{nil, stranger, slices.Concat(otherService, stranger)} {
 		testAuthorityReplacesNoCheck(t, before)
 	}
 }

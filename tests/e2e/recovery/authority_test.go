@@ -112,11 +112,13 @@ func TestAuthorityOutlastsRecoveries(t *testing.T) {
 	verifyUnderAuthority(t, s, first, ca)
 	pin := filepath.Join(t.TempDir(), "pin.json")
 	verifyPinned := func(n *drill.Node) {
-		runExpecting(t, 0, "attest", "verify", fixture.Must(n.URL())(t), "--allow=virtual", "--pin", pin)
-		c := fixture.Must(client.Connect([]string{fixture.Must(n.URL())(t)}, pin, client.Credential{}))(t)
+		url := fixture.Must(n.URL())(t)
+		runExpecting(t, 0, "attest", "verify", url, "--allow=virtual", "--pin", pin)
+		c := fixture.Must(client.Connect([]string{url}, pin, client.Credential{}))(t)
 		defer c.Close()
 		fixture.Must(c.Read(t.Context(), "/node/commit"))(t)
-		fixture.Must(client.Verify(fetchNewestReceipt(t, s, n), fixture.File(t, pin), client.Expect{}))(t)
+		newest := fetchNewestReceipt(t, s, n)
+		fixture.Must(client.Verify(newest, fixture.File(t, pin), client.Expect{}))(t)
 	}
 	verifyPinned(first)
 	s.KillAll()
