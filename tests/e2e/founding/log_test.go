@@ -3,6 +3,7 @@ package founding
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -15,6 +16,7 @@ import (
 
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/ports"
 	"concordat/tests/service"
 )
 
@@ -68,7 +70,8 @@ func TestALogThatStallsFlowsAndCloses(t *testing.T) {
 	t.Parallel()
 	alice := initMembers(t, "alice")[0]
 	alice.Run(foundLine(alice)).Exits(0)
-	up, reader := startOnFullPipe(t, alice, "concordat up")
+	listen := fmt.Sprint("127.0.0.1:", ports.Reserve(t, 1))
+	up, reader := startOnFullPipe(t, alice, "concordat up --listen "+listen)
 	alice.WaitFollowing()
 	deployTalker(t, alice)
 	get(t, alice, "/app/mute")
@@ -78,6 +81,10 @@ func TestALogThatStallsFlowsAndCloses(t *testing.T) {
 	series := get(t, alice, "/node/metrics")
 	fixture.Contains(t, series, `concordat_log_dropped_lines_total{kind="other"} 0`)
 	fixture.Equal(t, strings.Contains(series, `{kind="request"} 0`), false, "lines are dropped")
+	response := fixture.Must(http.Get("http://" + listen + "/metrics"))(t)
+	defer response.Body.Close()
+	fixture.Contains(t, string(fixture.Must(io.ReadAll(response.Body))(t)),
+		"concordat_follower_log_dropped_lines_total 0")
 
 	var log fixture.Log
 	go func() { _, _ = io.Copy(&log, reader) }() // ends with the pipe
