@@ -311,7 +311,7 @@ func (r *Replica) coreConfig() core.Config {
 }
 
 // stallTimeout returns the age of unfinished work above which a part of a node is stalled. It is
-// consensus.election_timeout, of which raft's own timeout is three quarters.
+// consensus.election_timeout, which is four thirds of raft's own timeout.
 func (c Config) stallTimeout() time.Duration {
 	return max(time.Duration(c.ElectionTick)*c.Tick*4/3, minStallTicks*c.Tick, minStallTimeout)
 }

@@ -43,8 +43,8 @@ type healthState struct {
 // peerHealth is what this node knows of another voter.
 type peerHealth struct {
 	report health.Report // the peer's own word; it stands while the peer is silent
-	// For how long the peer has got none of this node's bytes, and this node none of the peer's. The
-	// peer told the second at noticeAt.
+	// For how long the peer has got none of this node's bytes, and this node none of the peer's.
+	// The peer told the second at noticeAt.
 	outboundAge, inboundAge, noticeAt time.Duration
 	// Fields of a leader: the committed entries that the peer lacks, and what follows from them.
 	lag     health.Backlog

@@ -14,8 +14,8 @@ import (
 // Some runs of Run have them among all the others, and check only that nothing is lost.
 
 const (
-	// stallTimeout is the configured election timeout, of which raft's is three quarters. The
-	// slowest clock here has 26 ms between ticks.
+	// stallTimeout is the configured election timeout. It is longer than raft's own, as in a
+	// node. The slowest clock here has 26 ms between ticks.
 	stallTimeout = 2 * electionTimeout
 	// noticeInterval is that of pings, in the proportion of the defaults.
 	noticeInterval = stallTimeout / 5
