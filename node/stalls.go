@@ -31,19 +31,26 @@ type workMonitor struct {
 }
 
 // heldFlush notices that writers wait for a flush that stands still. No operation of the state's
-// disk runs then if a snapshot holds the flush back.
+// disk runs then if a snapshot or a lack of space holds the flush back.
 type heldFlush struct {
 	flushed ledger.Seqno
 	since   time.Time
 }
 
-// age returns the age of the flush. Only a folder of snapshots that is frozen makes it age at once.
+// age returns the age of the flush. It ages at once if the folder of snapshots is frozen, or if a
+// primary lacks space that most nodes have. Otherwise it waits at the reserve on purpose, and
+// members must still vote.
 func (h *heldFlush) age(now time.Time, writersWait bool, flushed ledger.Seqno,
-	snapshotsFrozenFor time.Duration) time.Duration {
-	if !writersWait || flushed != h.flushed || h.since.IsZero() {
+	snapshotsFrozenFor time.Duration, disks capacity.Status) time.Duration {
+	lacksSpace := disks.State >= capacity.Reserve
+	othersHaveSpace := disks.Service != nil && *disks.Service < capacity.Reserve
+	if !writersWait || lacksSpace && !othersHaveSpace || flushed != h.flushed || h.since.IsZero() {
 		h.flushed, h.since = flushed, now
 	}
 	waited := now.Sub(h.since)
+	if lacksSpace {
+		return waited
+	}
 	return max(min(waited, snapshotsFrozenFor), waited-snapshotGrace)
 }
 
@@ -69,12 +76,11 @@ func (n *Node) startFolderProbes() {
 func (n *Node) workAges() (ages health.Ages) {
 	w := &n.work
 	ages[health.Disk], ages[health.Flush] = w.ledgerProbe.Age(), w.stateProbe.Age()
-	// At the reserve the flush waits for space on purpose, and members must still vote.
-	hasSpace := n.disks.Status().State < capacity.Reserve
-	held := w.heldFlush.age(time.Now(), hasSpace && n.budget.IsUnflushedNearlyFull(),
-		n.state.Backlog().Flushed, w.snapshotsProbe.Age())
-	if hasSpace {
-		ages[health.Flush] = max(ages[health.Flush], n.state.OldestDiskOperation(), held)
+	disks := n.disks.Status()
+	ages[health.Flush] = max(ages[health.Flush], w.heldFlush.age(time.Now(),
+		n.budget.IsUnflushedNearlyFull(), n.state.Backlog().Flushed, w.snapshotsProbe.Age(), disks))
+	if disks.State < capacity.Reserve { // otherwise operations wait for space
+		ages[health.Flush] = max(ages[health.Flush], n.state.OldestDiskOperation())
 	}
 	ages[health.Log] = outputs.LogBelow(n.opts.Log).StallAge()
 	return ages

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/node/capacity"
 	"concordat/tests/fixture"
 )
 
@@ -26,7 +27,29 @@ func TestAFlushThatASnapshotHoldsBack(t *testing.T) {
 		{"it does not end", 6 * time.Second, true, 8, 0, 6 * time.Second},
 	} {
 		now = now.Add(step.after)
-		fixture.Equal(t, h.age(now, step.writersWait, step.flushed, step.frozenFor), step.want,
-			step.about)
+		got := h.age(now, step.writersWait, step.flushed, step.frozenFor, capacity.Status{})
+		fixture.Equal(t, got, step.want, step.about)
+	}
+}
+
+func TestAFlushThatWaitsForSpace(t *testing.T) {
+	for _, c := range []struct {
+		about       string
+		own         capacity.Level
+		service     *capacity.Level
+		writersWait bool
+		want        time.Duration
+	}{
+		{"only the primary is at the reserve", capacity.Reserve, new(capacity.Ample), true, time.Hour},
+		{"only its disk is full", capacity.Full, new(capacity.Low), true, time.Hour},
+		{"writes still fit into memory", capacity.Reserve, new(capacity.Ample), false, 0},
+		{"the service is at the reserve", capacity.Reserve, new(capacity.Reserve), true, 0},
+		{"a backup", capacity.Reserve, nil, true, 0},
+	} {
+		var h heldFlush
+		disks := capacity.Status{Report: capacity.Report{State: c.own}, Service: c.service}
+		now := time.Now()
+		h.age(now, c.writersWait, 7, 0, disks)
+		fixture.Equal(t, h.age(now.Add(time.Hour), c.writersWait, 7, 0, disks), c.want, c.about)
 	}
 }
