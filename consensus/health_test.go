@@ -1,6 +1,7 @@
 package consensus_test
 
 import (
+	"context"
 	"log/slog"
 	"runtime/debug"
 	"strings"
@@ -150,5 +151,23 @@ func TestAPrimaryOnStandbyHandsOver(t *testing.T) {
 		fixture.Equal(t, c.nodes[0].Health().Own.Standby, true)
 		c.waitForSuccessor(c.nodes[0])
 		c.expectAgreement()
+	})
+}
+
+func TestAStoppingPrimaryHandsOverToANodeOnStandby(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c, _ := sickCluster(t)
+		time.Sleep(time.Second)
+		first := c.nodes[0]
+		for _, n := range c.nodes[1:] {
+			n.SetStandby(true)
+			first.ObserveNotice(n.id, n.NoticeFor(first.id))
+		}
+		fixture.Fails(t, first.Transfer(context.Background(), 0), consensus.ErrTransfer,
+			"a primary that stays keeps the lead")
+		fixture.Check(t, first.Stop(context.Background()))
+		if c.nodes[1].Role() != "Leader" && c.nodes[2].Role() != "Leader" {
+			t.Error("the service has no primary")
+		}
 	})
 }

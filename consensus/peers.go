@@ -323,9 +323,10 @@ func (r *Replica) Transfer(ctx context.Context, to uint64) error {
 	return err
 }
 
-// tryTransfer transfers the leadership, if this node leads others and any of them can be reached.
-// It takes at most about two election timeouts.
+// tryTransfer transfers the leadership before a stop, if this node leads others and any of them can
+// be reached. It takes at most about two election timeouts.
 func (r *Replica) tryTransfer(ctx context.Context) {
+	r.withCore((*core.Core).AnnounceStop)
 	if r.cfg.Transport == nil || r.lacksSuccessor() {
 		return
 	}

@@ -19,6 +19,7 @@ const lastResortAfterElectionTimeouts = 4
 // leadState is the state of the rules in this file.
 type leadState struct {
 	leaderlessTicks int
+	willStop        bool // AnnounceStop was called in this lead
 	// nextHandOver is the tick before which a leader on standby does not try again.
 	nextHandOver uint64
 	// givingWayFor is the stalled part of a leader that gives way; 0 while it does not. The leader
@@ -50,7 +51,11 @@ func (c *Core) tickLead() {
 		return
 	}
 	l.givingWayFor = 0
-	if c.health.own.Standby && c.ticks >= l.nextHandOver && c.CanTransfer() {
+	if !c.health.own.Standby || c.ticks < l.nextHandOver {
+		return
+	}
+	// A node on probation may have just given way to this one.
+	if successor := c.bestSuccessor(); successor != 0 && !c.reportOn(successor).Probation {
 		// A transfer that fails stops writes for an election timeout.
 		l.nextHandOver = c.ticks + lastResortAfterElectionTimeouts*uint64(c.cfg.ElectionTick)
 		c.Transfer(0)
@@ -95,8 +100,21 @@ func (c *Core) giveWay(successor uint64) {
 		}
 	}
 	if c.leadTerm != 0 && now >= l.stepDownAt {
-		c.stepDown(successor)
+		if c.canWinElection(successor) {
+			c.stepDown(successor)
+		} else {
+			c.Transfer(successor) // the log stops growing, so the successor catches up
+		}
 	}
+}
+
+// canWinElection reports whether a successor has this leader's whole log, or does not need its
+// vote. A stalled node refuses its vote to a shorter log, and does not stand itself.
+func (c *Core) canWinElection(successor uint64) bool {
+	p, _ := c.progressOf(successor)
+	return p.Match == c.log.lastIndex() || c.isQuorum(func(id uint64) bool {
+		return id != c.cfg.ID && c.isAlive(id) && c.reportOn(id).Stall.Part != health.Disk
+	})
 }
 
 // stepDown ends this node's lead with one small message, which asks the successor to campaign at

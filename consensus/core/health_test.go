@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"concordat/consensus/health"
 	"concordat/ledger/refusal"
 	"concordat/tests/fixture"
@@ -147,6 +149,49 @@ func TestANodeWithALongerLogThanTheSuccessorStandsAtOnce(t *testing.T) {
 	fixture.Equal(t, n.leader(), 3, "the primary, before any tick")
 }
 
+// It would refuse its vote to a shorter log, and not stand itself.
+func TestASickPrimaryWhoseVoteIsNeededWaitsForItsSuccessor(t *testing.T) {
+	for _, part := range []health.Part{health.Processor, health.Flush, health.Signing} {
+		t.Run(part.String(), func(t *testing.T) {
+			n := nodesAfterFirstWrite(t, 3, nil)
+			n.partitionNode(3)
+			n.pass(3 * ElectionTick)
+			var ages health.Ages
+			ages[part] = time.Hour
+			n.nodes[1].core.ObserveAges(ages)
+			n.pass(stallTicks - 1)
+			n.write(1, 1)
+			written := n.nodes[1].core.Last()
+			for range stallTicks * 3 / 4 { // the entry is on a slow link, and heartbeats overtake it
+				for _, m := range n.nodes {
+					m.now += 1e8
+					m.core.Tick(m.now)
+				}
+				n.deliver(1000, func(m *Message) bool { return m.GetType() != raftpb.MsgApp })
+				if n.leader() == 0 {
+					t.Fatal("the service has no primary")
+				}
+			}
+			n.pass(3)
+			fixture.Equal(t, n.leader(), 2, "the primary once the entry has arrived")
+			fixture.Equal(t, n.nodes[2].core.TxStatus(written), StatusCommitted)
+		})
+	}
+}
+
+func TestAPrimaryWithAStuckLinkCountsOnTheVoteOfASickBackup(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.stallFlush(3)
+	n.pass(stallTicks + 2)
+	n.write(1, 1)
+	n.wire = nil
+	n.nodes[1].core.ObserveLink(2, 2*StallTimeout)
+	n.nodes[1].core.ObserveLink(3, 2*StallTimeout)
+	n.nodes[1].core.Tick(n.nodes[1].now)
+	n.deliver(1000, func(m *Message) bool { return m.GetType() != raftpb.MsgApp })
+	fixture.Equal(t, n.leader(), 2, "the primary")
+}
+
 func TestASickPrimaryStaysIfTheOthersAreNoQuorum(t *testing.T) {
 	n := nodesAfterFirstWrite(t, 3, nil)
 	n.partitionNode(3)
@@ -237,6 +282,45 @@ func TestANodeOnStandbyHandsOverAndStandsLast(t *testing.T) {
 	clear(n.cut)
 	n.pass(2 * ElectionTick)
 	fixture.Equal(t, n.leader(), 3, "the primary once it is back")
+}
+
+// othersOnStandby returns three nodes, of which only the primary is willing to lead.
+func othersOnStandby(t *testing.T) *network {
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.nodes[2].core.SetStandby(true)
+	n.nodes[3].core.SetStandby(true)
+	n.pass(2)
+	return n
+}
+
+func TestANodeOnStandbyKeepsTheLeadFromOneOnProbation(t *testing.T) {
+	n := othersOnStandby(t)
+	n.stallFlush(1)
+	n.pass(stallTicks + 2)
+	fixture.Equal(t, n.leader(), 2, "the primary after the stall")
+	n.nodes[1].core.ObserveAges(health.Ages{}) // it stalls only under the load of a primary
+	n.pass(stallTicks)
+	fixture.Equal(t, n.leader(), 2, "the primary during the probation")
+	n.pass(stallTicks + 3)
+	fixture.Equal(t, n.leader(), 1, "the primary after it")
+}
+
+func TestAHandOverPrefersANodeThatHasNotStalledLately(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.stallFlush(2)
+	n.pass(stallTicks + 2)
+	n.nodes[2].core.ObserveAges(health.Ages{})
+	n.pass(2)
+	n.nodes[1].core.Transfer(0)
+	n.run()
+	fixture.Equal(t, n.leader(), 3, "the primary")
+}
+
+func TestARetiringPrimaryHandsOverToANodeOnStandby(t *testing.T) {
+	n := othersOnStandby(t)
+	n.nodes[1].mustChange(t, -1)
+	n.pass(2)
+	fixture.Equal(t, n.leader(), 2, "the primary")
 }
 
 func TestASickBackupDoesNotStand(t *testing.T) {

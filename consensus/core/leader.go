@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"go.etcd.io/raft/v3"
@@ -47,6 +48,9 @@ func (c *Core) Transfer(to uint64) {
 // CanTransfer reports whether another voter could lead, and is willing to.
 func (c *Core) CanTransfer() bool { return c.leadTerm != 0 && c.bestSuccessor() != 0 }
 
+// AnnounceStop says that this node will stop, whether or not another one takes its lead.
+func (c *Core) AnnounceStop() { c.lead.willStop = c.leadTerm != 0 }
+
 // isDraining reports whether sequencing has stopped: the node stops, transfers the leadership, or
 // is no longer a member.
 func (c *Core) isDraining() bool { return c.stopping || c.transfer != nil || c.isRetiring() }
@@ -90,25 +94,41 @@ func (c *Core) isFullyCommitted() bool {
 	return c.AllCommitted() && c.commitIndex == c.log.lastIndex()
 }
 
-// bestSuccessor returns the voter with the longest log among those that may lead; 0 for none.
-func (c *Core) bestSuccessor() uint64 { return c.longestLog(health.Report.MayLead) }
+// bestSuccessor returns the voter to which a transfer goes; 0 for none. If this node is about to
+// leave, one on standby will do: the service would otherwise wait for the last resort.
+func (c *Core) bestSuccessor() uint64 {
+	isLeaving := c.lead.willStop || c.isRetiring()
+	return c.longestLog(func(r health.Report) bool {
+		return r.MayLead() || isLeaving && !r.Stall.Disables()
+	})
+}
 
-// longestLog returns the voter with the longest log among the live ones whose report qualifies.
-// One on standby comes last.
+// longestLog returns the voter with the longest log among the live ones whose report qualifies and
+// has the lowest reluctance.
 func (c *Core) longestLog(qualifies func(health.Report) bool) (best uint64) {
 	var most uint64
-	bestIsStandby := true
 	c.eachPeer(func(p PeerStatus, match uint64) {
 		r := c.reportOn(p.ID)
-		if !c.isAlive(p.ID) || !containsID(c.voters, p.ID) || !qualifies(r) || match == 0 ||
-			r.Standby && !bestIsStandby {
+		if !c.isAlive(p.ID) || !containsID(c.voters, p.ID) || !qualifies(r) || match == 0 {
 			return
 		}
-		if r.Standby != bestIsStandby || match > most || match == most && p.ID < best {
-			best, most, bestIsStandby = p.ID, match, r.Standby
+		if best == 0 || cmp.Or(cmp.Compare(reluctance(r), reluctance(c.reportOn(best))),
+			cmp.Compare(most, match), cmp.Compare(p.ID, best)) < 0 {
+			best, most = p.ID, match
 		}
 	})
 	return best
+}
+
+// reluctance puts a successor on probation after the others, and one on standby last.
+func reluctance(r health.Report) int {
+	switch {
+	case r.Standby:
+		return 2
+	case r.Probation:
+		return 1
+	}
+	return 0
 }
 
 func containsID(list []uint64, id uint64) bool {
