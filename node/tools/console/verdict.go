@@ -158,7 +158,7 @@ func (c *Console) recordSighting(ctx context.Context, f *health.Facts,
 	last := c.lastSighting.Swap(s)
 	if last == nil || !slices.EqualFunc(last.Nodes, nodes, isSameNode) {
 		c.Service.LearnNodes(ctx)
-		if c.LearnURLs != nil {
+		if c.LearnURLs != nil && len(summary.Stuck) == 0 { // it writes, perhaps to a stuck disk
 			c.LearnURLs(ctx)
 		}
 	}

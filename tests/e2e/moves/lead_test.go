@@ -2,6 +2,7 @@ package moves
 
 import (
 	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -57,5 +58,11 @@ func TestAnOperatorMovesTheLead(t *testing.T) {
 	}
 
 	stop(carol)
+	addresses := fixture.Must(filepath.Glob(alice.Path("*.nodes")))(t)[0]
+	fixture.Check(t, os.Remove(addresses))
 	alice.Run("concordat status --probe").Exits(3).Prints("carol's node", "fails the probe (address)")
+	alice.Run("concordat node standby --off").Exits(0)
+	if _, err := os.Stat(addresses); err == nil {
+		t.Error("a command wrote to the folder, whose disk may be the one that is frozen")
+	}
 }

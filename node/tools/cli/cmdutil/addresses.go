@@ -31,18 +31,20 @@ func readFollowedURLs(p *profile.Profile) []string {
 	return status.SeatURLs
 }
 
-// LearnURLs is like KnownURLs, but first asks the service of a certificate, and saves its answer.
-func LearnURLs(ctx context.Context, p *profile.Profile, cert []byte) []string {
+// learnURLs is like KnownURLs, but first asks the service of a certificate. save keeps its answer.
+func learnURLs(ctx context.Context, p *profile.Profile, cert []byte) (urls []string, save func()) {
 	book, followed := seeds.Read(p.NodesFile(), p.URLs), readFollowedURLs(p)
 	service, err := client.New(client.Options{URL: strings.Join(p.URLs, ","), ServiceCert: cert})
 	if err != nil {
-		return p.URLs // the command reports that
+		return p.URLs, func() {} // the command reports that
 	}
 	defer service.Close()
-	if book.Refresh(ctx, service, followed...) && p.NodesFile() != "" {
-		_ = book.Write(p.NodesFile()) // in a folder that is read-only, each command learns anew
+	hasChanged := book.Refresh(ctx, service, followed...)
+	return book.URLs(followed...), func() {
+		if hasChanged && p.NodesFile() != "" {
+			_ = book.Write(p.NodesFile()) // in a folder that is read-only, each command learns anew
+		}
 	}
-	return book.URLs(followed...)
 }
 
 // filledAnnotation of the flag --url has the value that a profile gave it.
@@ -59,11 +61,18 @@ func (l commandLine) fillURLs(p *profile.Profile) {
 // CurrentURL brings a value of --url up to date, if a profile supplied it. Addresses that the user
 // named stay as they are.
 func CurrentURL(ctx context.Context, c *cobra.Command, url string, cert []byte) string {
+	url, save := learnURL(ctx, c, url, cert)
+	save()
+	return url
+}
+
+func learnURL(ctx context.Context, c *cobra.Command, url string, cert []byte) (string, func()) {
 	filled := c.Flag("url").Annotations[filledAnnotation]
 	if len(filled) == 0 || filled[0] != url {
-		return url
+		return url, func() {}
 	}
-	return strings.Join(LearnURLs(ctx, ActiveProfile(c), cert), ",")
+	urls, save := learnURLs(ctx, ActiveProfile(c), cert)
+	return strings.Join(urls, ","), save
 }
 
 // CurrentURL is the function of that name for these flags. With VerifyEvidence it sends nothing.
@@ -71,5 +80,17 @@ func (s *ServiceFlags) CurrentURL(ctx context.Context, cert []byte) string {
 	if s.cmd == nil || s.VerifyEvidence != nil {
 		return s.URL
 	}
-	return CurrentURL(ctx, s.cmd, s.URL, cert)
+	if !s.DefersSave {
+		return CurrentURL(ctx, s.cmd, s.URL, cert)
+	}
+	var url string
+	url, s.saveURLs = learnURL(ctx, s.cmd, s.URL, cert)
+	return url
+}
+
+// SaveURLs keeps the addresses that were last learnt with DefersSave.
+func (s *ServiceFlags) SaveURLs() {
+	if s.saveURLs != nil {
+		s.saveURLs()
+	}
 }

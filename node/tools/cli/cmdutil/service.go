@@ -24,8 +24,12 @@ type ServiceFlags struct {
 	// VerifyEvidence checks the evidence of a node before anything is sent to it. Nil checks
 	// nothing.
 	VerifyEvidence func(*client.Evidence) error
+	// DefersSave leaves it to SaveURLs to write the addresses that are learnt. It is for commands
+	// that must work while the disk of the own node, and so of the profile, is frozen.
+	DefersSave bool
 
-	cmd *cobra.Command // that has the flags, or nil
+	cmd      *cobra.Command // that has the flags, or nil
+	saveURLs func()
 }
 
 // DefaultURL is the address of the first node of `concordat dev`.

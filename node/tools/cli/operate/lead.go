@@ -38,6 +38,7 @@ type leadRunner struct {
 
 func (r *leadRunner) addFlags(c *cobra.Command) {
 	r.service.AddFlags(c, r.Env)
+	r.service.DefersSave = true // for ever: a stuck disk is a reason for these commands
 	c.Flags().StringVar(&r.cert, "operator-cert", "",
 		"the node's operator.certificate_file (default: "+operatorCertFile+" of your folder)")
 	c.Flags().StringVar(&r.key, "operator-key", "",

@@ -50,6 +50,7 @@ func StatusCommand(base *cmdutil.App) *cobra.Command {
 		},
 	}
 	r.service.AddFlags(c, base.Env)
+	r.service.DefersSave = true
 	c.Flags().StringVar(&r.memberCert, "member-cert", "", "certificate of the member who asks")
 	c.Flags().StringVar(&r.memory, "memory", base.Env("CONCORDAT_MEMORY"),
 		"your follower's folder, or none; CONCORDAT_MEMORY is the default if set")
@@ -77,6 +78,9 @@ func (r *statusRunner) run(ctx context.Context) error {
 	})
 	if last == nil {
 		return err
+	}
+	if c := last.Counts; c != nil && c.Alive == c.Trusted && len(last.Stuck) == 0 {
+		defer r.service.SaveURLs() // a sick node may share its disk with the profile
 	}
 	return errors.Join(r.Print(last, func(w io.Writer) { writeSummary(w, last) }), err)
 }
