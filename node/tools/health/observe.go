@@ -49,7 +49,7 @@ type Facts struct {
 	Seats []Seat
 	// Fault is the first failure to learn something.
 	Fault error
-	// IsPrimarySilent is set if that was the first request that needs the primary.
+	// IsPrimarySilent is set if that request needed the primary, and got nothing from it.
 	IsPrimarySilent bool
 
 	SelfReports []SelfReport // of the nodes that showed a trusted certificate
@@ -120,12 +120,16 @@ type Progress struct {
 	// Unreachable is set if that reason is a failed dial.
 	Unreachable bool
 	Report
+
+	// isGone is set if the node neither answers here, nor was heard for goneTimeout.
+	isGone bool
 }
 
 // IsAlive reports whether the primary has heard of the node lately, and not that it stops. Such a
 // node may still be stuck.
 func (p *Progress) IsAlive() bool {
-	return !p.Stopped && p.SilentMillis != nil && *p.SilentMillis < SilenceTimeout.Milliseconds()
+	return !p.Stopped && !p.isGone && p.SilentMillis != nil &&
+		*p.SilentMillis < SilenceTimeout.Milliseconds()
 }
 
 // probeTimeout is how long the first requests to an address may make no progress, and
@@ -139,6 +143,9 @@ const (
 	// graceTimeout is the whole time for what cannot change the verdict: the other addresses once a
 	// working node has answered, and the details once a node is known to be stuck.
 	graceTimeout = 3 * time.Second
+	// goneTimeout replaces SilenceTimeout for a node that does not answer here either. A new primary
+	// counts silence only from its election.
+	goneTimeout = time.Second
 )
 
 // source is one address, and what it has said.
@@ -186,8 +193,28 @@ func observeOnce(ctx context.Context, t Target) (*Facts, error) {
 	if f.Network != nil && f.Unverified == nil {
 		f.Fault = best.fetchVerified(ctx)
 	}
+	for _, s := range sources {
+		if s.Network == nil {
+			f.markGone(strings.TrimPrefix(s.url, "https://"))
+		}
+	}
 	f.readFollower()
 	return f, nil
+}
+
+// markGone notes that no node of the service answers at an address.
+func (f *Facts) markGone(address string) {
+	for _, n := range f.Nodes {
+		i := slices.IndexFunc(f.Progress, func(p Progress) bool {
+			return p.ID == n.ID && p.Status == tables.NodeTrusted && p.IsAlive() &&
+				*p.SilentMillis >= goneTimeout.Milliseconds()
+		})
+		for _, published := range n.Interfaces {
+			if i >= 0 && published.Address == address {
+				f.Progress[i].isGone = true
+			}
+		}
+	}
 }
 
 // probeSources asks all addresses at once.
@@ -220,6 +247,10 @@ func (s source) fetchVerified(ctx context.Context) error {
 		probes.Go(func() { work, workErr = probeNodes(ctx, c) })
 	}
 	err := s.fetchDetails(ctx, s.client)
+	if e, ok := errors.AsType[*client.ServiceError](err); ok &&
+		e.Status == http.StatusGatewayTimeout { // of a request that was forwarded
+		s.IsPrimarySilent = true
+	}
 	if err != nil && len(s.Organisations) == 0 {
 		s.fetchOwners(ctx)
 	}

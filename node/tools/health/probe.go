@@ -126,6 +126,7 @@ func (f *Facts) judgeWork(w *Work) (part, why string) {
 		return f.explainsFailedSend(w, id)
 	})
 	switch {
+	case w.Fault != nil && f.isBehindStuckLink():
 	case w.Fault != nil:
 		return partAddress, quote(w.Fault)
 	case len(w.Failed) > 0:
@@ -145,6 +146,15 @@ func (f *Facts) judgeWork(w *Work) (part, why string) {
 func (f *Facts) explainsFailedSend(sender *Work, receiver string) bool {
 	return slices.ContainsFunc(f.Work, func(w Work) bool {
 		return w.ID == receiver && (w.Fault != nil || f.isCutOff(&w) && !f.isCutOff(sender))
+	})
+}
+
+// isBehindStuckLink reports whether only one node responds to the probe, and says that its link is
+// stuck. This machine then seems to share that link.
+func (f *Facts) isBehindStuckLink() bool {
+	responding := slices.DeleteFunc(slices.Clone(f.Work), func(w Work) bool { return w.Fault != nil })
+	return len(responding) == 1 && slices.ContainsFunc(f.SelfReports, func(r SelfReport) bool {
+		return r.ID == responding[0].ID && r.Stalled != nil && r.Stalled.Part == rule.Link.String()
 	})
 }
 

@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"strings"
@@ -110,6 +111,11 @@ func TestStuckNodesAreNamed(t *testing.T) {
 			f.Network.Primary, f.Progress = "", nil
 			f.SelfReports = []SelfReport{{alice, stalled("processor")}}
 		}, "alice:processor", []string{"no primary; alice's node aaaaaaaa… is stuck (processor)"}},
+		"asked at the site whose link is stuck": {func(f *Facts) {
+			f.Progress, f.IsPrimarySilent, f.Fault = nil, true, io.EOF
+			f.SelfReports = []SelfReport{{carol, stalled("link")}}
+			f.Work = []Work{{ID: alice, Fault: io.EOF}, {ID: bob, Fault: io.EOF}, {ID: carol}}
+		}, "carol:link", []string{"open, but carol's node cccccccc… is stuck (link)"}},
 		"standby": {
 			func(f *Facts) { f.Progress[1].Standby = true }, "",
 			[]string{"all is well", "1 failure left; bob's node bbbbbbbb… is on standby\n"},
@@ -189,6 +195,35 @@ func TestAPrimaryThatHangsIsNamed(t *testing.T) {
 		serveNode(bob, map[string]string{"/node/network/lag": "hangs"}))
 	fixture.Contains(t, s.Service, "a request failed at the primary, alice's node aaaaaaaa…")
 	fixture.Equal(t, s.Severity, NotReady)
+}
+
+func TestAForwardedRequestThatTimesOutNamesThePrimary(t *testing.T) {
+	node := serveNode(bob, nil)
+	s := observeNodes(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/node/network/vacant_seats" {
+			w.WriteHeader(http.StatusGatewayTimeout)
+			return
+		}
+		node(w, r)
+	})
+	fixture.Contains(t, s.Service, "a request failed at the primary, alice's node")
+}
+
+func TestANodeThatNeitherAnswersNorIsHeardIsSilentSooner(t *testing.T) {
+	gone := pki.Flags(t, serve(nil))[1]
+	for millis, want := range map[int]string{999: "all is well", 1000: "1 node is silent"} {
+		asked := pki.Flags(t, serveNode(alice, map[string]string{
+			"/node/network/lag": fmt.Sprintf(
+				`{"nodes":[{"node_id":%q,"status":"Trusted","last_received_ms":%d}]}`, bob, millis),
+			"/gov/service/nodes": fmt.Sprintf(
+				`{"value":[{"nodeId":%q,"rpcInterfaces":{"main":{"publishedAddress":%q}}}]}`,
+				bob, strings.TrimPrefix(gone, "https://")),
+		}))
+		f := fixture.Must(Observe(t.Context(), Target{
+			URLs: []string{gone, asked[1]}, ServiceCert: fixture.File(t, asked[3]),
+		}))(t)
+		fixture.Contains(t, Summarize(f, time.Now()).Service, want)
+	}
 }
 
 func TestAStallOutranksTheDetailsThatItHoldsUp(t *testing.T) {

@@ -179,7 +179,7 @@ func describeService(f *Facts, stuck string) string {
 		text = "open, under a certificate that you do not trust: " + quote(f.Unverified)
 	case n.Primary == "":
 		text = "down: its nodes have no primary"
-	case f.IsPrimarySilent:
+	case f.IsPrimarySilent && stuck == "":
 		text = "open, but a request failed at the primary, node " + shortIDs([]string{n.Primary}) +
 			": " + quote(f.Fault)
 	case f.Fault != nil && stuck == "":
