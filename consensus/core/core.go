@@ -390,6 +390,8 @@ func (c *Core) becomeLeader() {
 	c.leadTerm, c.electionIndex, c.lastAccepted = s.GetTerm(), c.log.lastIndex(), 0
 	c.resetLastHeard() // followers do not hear from each other
 	clear(c.lastOffered)
+	// The wait for an election says nothing about this leader.
+	c.health.commits, c.health.commitWait, c.health.lastCommitWait = health.Backlog{}, 0, 0
 	c.openSegment()
 	c.pipeline[0].start = c.tip
 	c.beginFold(c.pipeline[0])

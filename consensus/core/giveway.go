@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -144,6 +145,21 @@ func (c *Core) outbidSuccessor(m *Message) {
 	s := c.rawNode.BasicStatus()
 	if s.GetTerm() == m.GetTerm() && s.RaftState == raft.StateFollower && s.GetVote() == raft.None &&
 		s.Lead == raft.None && c.mayStand() {
+		_ = c.rawNode.Campaign() // as in Campaign
+	}
+}
+
+// standInForShorterLog lets a node on standby stand at once if it has no leader, and a node with a
+// shorter log asks for its pre-vote. That node may be the only other one, and then cannot win.
+func (c *Core) standInForShorterLog(m *Message) {
+	own := c.health.own
+	if m.GetType() != raftpb.MsgPreVote || !own.Standby || own.Stall.Disables() ||
+		c.leader != raft.None || c.mayStand() {
+		return
+	}
+	if cmp.Or(cmp.Compare(m.GetLogTerm(), c.log.lastTerm()),
+		cmp.Compare(m.GetIndex(), c.log.lastIndex())) < 0 {
+		c.lead.leaderlessTicks = lastResortAfterElectionTimeouts*c.cfg.ElectionTick + 1
 		_ = c.rawNode.Campaign() // as in Campaign
 	}
 }

@@ -323,6 +323,32 @@ func TestARetiringPrimaryHandsOverToANodeOnStandby(t *testing.T) {
 	fixture.Equal(t, n.leader(), 2, "the primary")
 }
 
+func TestANodeOnStandbyStandsInForAShorterLog(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.nodes[2].core.SetStandby(true)
+	n.cut[[2]uint64{1, 3}] = true
+	n.writeAndDeliver(1, 1)
+	n.partitionNode(1)
+	n.pass(4 * ElectionTick) // three times consensus.election_timeout
+	if l := n.leader(); l != 2 && l != 3 {
+		t.Fatalf("node %d leads", l)
+	}
+	n.pass(2)
+	fixture.Equal(t, n.leader(), 3, "the primary once it has caught up")
+}
+
+// `concordat status` would take it for a slow link of the new primary.
+func TestTheWaitForAnElectionIsNoLateCommit(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, func(c *Config) { c.ElectionTick = stallTicks + 10 })
+	n.cut[[2]uint64{2, 1}], n.cut[[2]uint64{3, 1}] = true, true
+	n.writeAndDeliver(1, 1)
+	n.partitionNode(1)
+	n.pass(4 * stallTicks)
+	if h := n.nodes[n.leader()].core.Health(); max(h.CommitWait, h.LastCommitWait) > h.Timeout {
+		t.Errorf("the new primary reports %+v", h)
+	}
+}
+
 func TestASickBackupDoesNotStand(t *testing.T) {
 	n := nodesAfterFirstWrite(t, 3, nil)
 	n.stallFlush(2)

@@ -48,6 +48,7 @@ func (c *Core) Step(m *Message) error {
 	c.confirmOrigin(m)
 	err := c.rawNode.Step(m)
 	c.outbidSuccessor(m)
+	c.standInForShorterLog(m)
 	c.processReady()
 	c.prepared = nil
 	if errors.Is(err, raft.ErrStepPeerNotFound) {

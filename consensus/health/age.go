@@ -66,8 +66,9 @@ func (c *Clock) Tick(now, timeout time.Duration) (step, tickAge time.Duration) {
 // two timeouts, and doubles each time that the node gives way again for the same part. So the lead
 // does not circle among nodes that each stall as soon as they have it.
 type Probation struct {
-	until     time.Duration
-	doublings uint
+	until time.Duration
+	// gaveWays counts for each part, because parts that share a cause stall in any order.
+	gaveWays [partCount]uint8
 	// When the node last gave way, and for which part.
 	gaveWayAt  time.Duration
 	gaveWayFor Part
@@ -81,13 +82,14 @@ const (
 )
 
 func (p *Probation) length(timeout time.Duration) time.Duration {
-	return 2 * timeout << p.doublings
+	doublings := max(p.gaveWays[p.gaveWayFor], 1) - 1
+	return 2 * timeout << doublings
 }
 
 // Observe records the node's present stall, and reports whether the node is on probation.
 func (p *Probation) Observe(now time.Duration, s Stall, timeout time.Duration) bool {
 	if now-p.gaveWayAt > forgetAfterProbations*p.length(timeout) {
-		p.doublings, p.gaveWayFor = 0, 0
+		clear(p.gaveWays[:])
 	}
 	if s.Disables() {
 		p.until = now + p.length(timeout)
@@ -97,10 +99,7 @@ func (p *Probation) Observe(now time.Duration, s Stall, timeout time.Duration) b
 
 // GaveWay records that the node has given up the lead because a part stalled.
 func (p *Probation) GaveWay(now time.Duration, part Part, timeout time.Duration) {
-	if part == p.gaveWayFor {
-		p.doublings = min(p.doublings+1, maxDoublings)
-	} else {
-		p.doublings = 0
-	}
-	p.gaveWayAt, p.gaveWayFor, p.until = now, part, now+p.length(timeout)
+	p.gaveWays[part] = min(p.gaveWays[part]+1, maxDoublings+1)
+	p.gaveWayAt, p.gaveWayFor = now, part
+	p.until = now + p.length(timeout)
 }

@@ -83,6 +83,7 @@ func TestProbationDoublesForTheSamePart(t *testing.T) {
 	fixture.Equal(t, length(Flush), 4*timeout)
 	fixture.Equal(t, length(Flush), 8*timeout)
 	fixture.Equal(t, length(Disk), 2*timeout, "for another part")
+	fixture.Equal(t, length(Flush), 16*timeout, "for the first part again")
 	now += time.Hour
 	p.Observe(now, Stall{}, timeout)
 	fixture.Equal(t, length(Disk), 2*timeout, "after a long time")
