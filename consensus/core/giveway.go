@@ -143,8 +143,8 @@ func (c *Core) outbidSuccessor(m *Message) {
 		return
 	}
 	s := c.rawNode.BasicStatus()
-	if s.GetTerm() == m.GetTerm() && s.RaftState == raft.StateFollower && s.GetVote() == raft.None &&
-		s.Lead == raft.None && c.mayStand() {
+	if s.GetTerm() == m.GetTerm() && s.RaftState == raft.StateFollower &&
+		s.GetVote() == raft.None && s.Lead == raft.None && c.mayStand() {
 		_ = c.rawNode.Campaign() // as in Campaign
 	}
 }

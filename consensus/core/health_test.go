@@ -140,7 +140,7 @@ func TestAStarvedPrimaryStepsDownAtItsSecondLateTick(t *testing.T) {
 func TestANodeWithALongerLogThanTheSuccessorStandsAtOnce(t *testing.T) {
 	n := nodesAfterFirstWrite(t, 3, nil)
 	n.pass(1)
-	n.cut[[2]uint64{1, 2}], n.cut[[2]uint64{3, 1}] = true, true // the primary learns of no difference
+	n.cut[[2]uint64{1, 2}], n.cut[[2]uint64{3, 1}] = true, true // the primary sees no difference
 	n.write(1, 1)
 	n.run()
 	n.cut[[2]uint64{1, 2}], n.cut[[2]uint64{2, 1}] = false, true
@@ -162,7 +162,7 @@ func TestASickPrimaryWhoseVoteIsNeededWaitsForItsSuccessor(t *testing.T) {
 			n.pass(stallTicks - 1)
 			n.write(1, 1)
 			written := n.nodes[1].core.Last()
-			for range stallTicks * 3 / 4 { // the entry is on a slow link, and heartbeats overtake it
+			for range stallTicks * 3 / 4 { // heartbeats overtake the entry on a slow link
 				for _, m := range n.nodes {
 					m.now += 1e8
 					m.core.Tick(m.now)
@@ -284,7 +284,7 @@ func TestANodeOnStandbyHandsOverAndStandsLast(t *testing.T) {
 	fixture.Equal(t, n.leader(), 3, "the primary once it is back")
 }
 
-// othersOnStandby returns three nodes, of which only the primary is willing to lead.
+// othersOnStandby returns three nodes. Only the primary is willing to lead.
 func othersOnStandby(t *testing.T) *network {
 	n := nodesAfterFirstWrite(t, 3, nil)
 	n.nodes[2].core.SetStandby(true)
