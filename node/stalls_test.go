@@ -40,7 +40,7 @@ func TestAFlushThatWaitsForSpace(t *testing.T) {
 		writersWait bool
 		want        time.Duration
 	}{
-		{"only the primary is at the reserve", capacity.Reserve, new(capacity.Ample), true, time.Hour},
+		{"only the primary lacks space", capacity.Reserve, new(capacity.Ample), true, time.Hour},
 		{"only its disk is full", capacity.Full, new(capacity.Low), true, time.Hour},
 		{"writes still fit into memory", capacity.Reserve, new(capacity.Ample), false, 0},
 		{"the service is at the reserve", capacity.Reserve, new(capacity.Reserve), true, 0},
