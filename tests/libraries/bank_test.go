@@ -1,6 +1,7 @@
 package libraries
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -21,7 +22,7 @@ type bank struct {
 func foundBank(t *testing.T) *bank {
 	list := orgs.New(t, "alice", "bob", "carol", "page") // the last one only lends its port
 	b, alice := &bank{orgs: list[:3]}, list[0]
-	b.config.Origin = "http://" + list[3].Address
+	b.config.Origin, b.config.Target = "http://"+list[3].Address, "/app/transfer/1"
 	for _, o := range b.orgs {
 		o.Run("concordat init member " + o.Name).Exits(0)
 	}
@@ -57,7 +58,7 @@ func allowOrigin(t *testing.T, path, origin string) {
 
 // deploy votes for a user, an issuer of tokens and the application.
 func (b *bank) deploy(t *testing.T) {
-	alice, bob := b.orgs[0], b.orgs[1]
+	alice := b.orgs[0]
 	alice.Run("concordat keygen --name teller").Exits(0)
 	issuer := pki.NewTokenIssuer(t, "https://issuer.example")
 	keySet := fixture.Save(t, "jwks.json", fixture.Encode(t, issuer.Args(t)["jwks"]))
@@ -66,8 +67,7 @@ func (b *bank) deploy(t *testing.T) {
 		"set_jwt_issuer --issuer " + issuer.Name + " --keys " + keySet,
 		"set_js_app --app " + fixture.Root(t) + "/tests/libraries/testdata/bank",
 	} {
-		id := strings.TrimSpace(alice.Run("concordat gov new " + action + " --vote --output id").Exits(0).Out)
-		bob.Run("concordat gov vote " + id + " --url " + b.config.URLs[0]).Exits(0)
+		b.vote(action)
 	}
 	for _, c := range b.clients {
 		service.RetryUntil(t, "each node has the application", func() error {
@@ -76,6 +76,22 @@ func (b *bank) deploy(t *testing.T) {
 	}
 	b.config.Cert, b.config.Key = alice.Path("teller_cert.pem"), alice.Path("teller_privk.pem")
 	b.config.Token = issuer.Token(t, service.Args{"sub": "erin"})
+}
+
+func (b *bank) vote(action string) {
+	id := b.orgs[0].Run("concordat gov new " + action + " --vote --output id").Exits(0).Out
+	b.orgs[1].Run("concordat gov vote " + strings.TrimSpace(id) + " --url " + b.config.URLs[0]).Exits(0)
+}
+
+// updateApp deploys a version in which another route serves the transfers.
+func (b *bank) updateApp(t *testing.T) {
+	fetchDigest := func() string { return fixture.Must(b.clients[0].AppDigest(t.Context()))(t) }
+	dir, before := t.TempDir(), fetchDigest()
+	fixture.Check(t, os.CopyFS(dir, os.DirFS("testdata/bank")))
+	routes := string(fixture.File(t, dir, "app.json"))
+	fixture.Write(t, dir+"/app.json", strings.Replace(routes, "{till}", "{counter}", 1))
+	b.vote("set_js_app --app " + dir)
+	fixture.Equal(t, fetchDigest() != before, true, "the app is another one")
 }
 
 // askPrimary repeats a step until it succeeds at the primary, and returns that node's owner.

@@ -29,23 +29,24 @@ func install(t *testing.T, folder, script string) (dir string) {
 func installGo(t *testing.T) []*program {
 	dir := install(t, "testdata/go", `cp "$ROOT"/go.{mod,sum} .
 		go mod edit -module teller -require concordat@v0.0.0 -replace "concordat=$ROOT"
-		go build -ldflags=-s -o teller .`)
-	return []*program{{name: "go", policy: "user_cert", dir: dir, args: []string{"./teller"}}}
+		go build -ldflags=-s -o bin/ ./...`)
+	return []*program{{name: "go", policy: "user_cert", dir: dir, args: []string{"bin/teller"}}}
 }
 
 func installPython(t *testing.T) []*program {
 	dir := install(t, "python", `"$ROOT/node/client/python/pack" "$PWD"
 		"$PYTHON" -m venv --without-pip venv
-		"$PYTHON" -m pip --python venv install --no-compile concordat-*.whl \
+		"$PYTHON" -m pip --python venv install --no-compile concordat-*.whl gunicorn==27.0.1 \
 			--constraint "$ROOT/node/client/python/tests/requirements.txt"`)
 	teller := func(name, policy, mode string) *program {
-		args := []string{"venv/bin/python", "-I", "teller.py", mode, policy}
+		args := []string{"venv/bin/python", "-I", "teller.py", mode}
 		return &program{name: name, policy: policy, dir: dir, args: args}
 	}
 	return []*program{
 		teller("python", "user_cert", "sync"),
 		teller("python-signed", "user_cose_sign1", "sync"),
 		teller("python-async", "jwt", "async"),
+		{name: "gunicorn", policy: "user_cert", dir: dir, args: []string{"venv/bin/python", "-I", "gateway.py"}},
 	}
 }
 
@@ -69,7 +70,7 @@ func installTypeScript(t *testing.T) []*program {
 		npm install --prefix . --prefer-offline --no-audit --no-fund --ignore-scripts ./concordat-*.tgz`)
 	return []*program{
 		{name: "node", policy: "user_cert", dir: dir, args: []string{"node", "node.mjs"}},
-		{name: "node-signed", policy: "user_cose_sign1", dir: dir, args: []string{"node", "node.mjs", "--signed"}},
+		{name: "node-signed", policy: "user_cose_sign1", dir: dir, args: []string{"node", "node.mjs"}},
 		{name: "chromium", policy: "jwt", dir: dir, args: []string{"node", "chromium.mjs"}},
 	}
 }

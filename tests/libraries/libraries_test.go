@@ -1,5 +1,6 @@
 // Package libraries moves money with each client library, installed outside the checkout, while
-// the nodes die. tests/run/libraries installs the tools, and runs this test.
+// the app is updated and the nodes die. tests/run/libraries installs the tools,
+// and runs this test.
 package libraries
 
 import (
@@ -34,15 +35,26 @@ func TestNoTransferIsLostOrDoubled(t *testing.T) {
 	t.Run("the manual", func(t *testing.T) { runManual(t, programs) })
 	t.Run("the tutorial", func(t *testing.T) { runTutorial(t, programs) })
 	t.Run("the page of dev", func(t *testing.T) { runDevPrograms(t, programs) })
+	t.Run("thousands at once", func(t *testing.T) { runBatches(t, programs) })
+	t.Run("transfers", func(t *testing.T) { runTransfers(t, programs) })
+}
 
+func runTransfers(t *testing.T, programs []*program) {
 	b := foundBank(t)
 	for _, p := range programs {
 		if p.name == "python" {
 			runPythonExample(t, p.dir, b.config)
 		}
-		p.start(t, b.config)
+		p.config = b.config
+	}
+	programs = append(programs, b.behindProxies(t, programs)...)
+	for _, p := range programs {
+		p.start(t)
 	}
 	waitTransfers(t, "at the start", programs)
+
+	b.updateApp(t)
+	waitTransfers(t, "after the update", programs)
 
 	primary := b.findPrimary(t)
 	primary.Node.Kill()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -15,25 +16,29 @@ import (
 
 // config is the JSON file that a program gets as its last argument.
 type config struct {
-	Name  string   `json:"name"`
-	URLs  []string `json:"urls"`
-	CA    string   `json:"ca"`
-	Cert  string   `json:"cert"`
-	Key   string   `json:"key"`
-	Token string   `json:"token"`
+	Name   string   `json:"name"`
+	Policy string   `json:"policy"`
+	URLs   []string `json:"urls"`
+	CA     string   `json:"ca"`
+	Cert   string   `json:"cert"`
+	Key    string   `json:"key"`
+	Token  string   `json:"token"`
+	// Target is the path and query of a transfer.
+	Target string `json:"target"`
 	// Origin is where the browser's program serves its page.
 	Origin string `json:"origin"`
 	Out    string `json:"out"`
 }
 
 // program transfers 1 again and again, until the file stop is in its folder out. It verifies each
-// proof, and saves it there as N.proof. Then it overdraws, and saves refusal.proof. It handles no
-// other error.
+// proof, and saves it there as N.proof. Then it repeats its first transfer under the same key, if it
+// has kept that, overdraws, and saves refusal.proof. It handles no other error.
 type program struct {
 	name   string
 	policy string // that must admit it
 	dir    string
 	args   []string
+	config config
 
 	out    string
 	log    fixture.Log
@@ -41,10 +46,17 @@ type program struct {
 	err    error // set before exited is closed
 }
 
-func (p *program) start(t *testing.T, c config) {
-	p.out, p.exited = t.TempDir(), make(chan struct{})
-	c.Name, c.Out = p.name, p.out
-	args := append(p.args[1:], fixture.Save(t, "config.json", fixture.Encode(t, c)))
+func (p *program) start(t *testing.T) {
+	c := p.config
+	p.out = t.TempDir()
+	c.Name, c.Policy, c.Out = p.name, p.policy, p.out
+	p.run(t, fixture.Save(t, "config.json", fixture.Encode(t, c)))
+}
+
+// run starts the process, which ends with the test at the latest.
+func (p *program) run(t *testing.T, more ...string) {
+	p.exited = make(chan struct{})
+	args := slices.Concat(p.args[1:], more)
 	cmd := exec.CommandContext(t.Context(), p.args[0], args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = p.dir, &p.log, &p.log, service.Timeout
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Chromium must end with its parent

@@ -6,8 +6,8 @@ import { moveMoney, timeout } from "./teller.mjs";
 const post = async (path, body) => (await fetch(path, { method: "POST", body })).json();
 
 try {
-  const { urls, token, name, ca } = await post("config");
-  await moveMoney(connect(urls, { token }, { timeout }), name, ca, post);
+  const config = await post("config");
+  await moveMoney(connect(config.urls, { token: config.token }, { timeout }), config, post);
   await post("end");
 } catch (error) {
   await post("end", String(error));

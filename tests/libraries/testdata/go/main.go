@@ -15,8 +15,8 @@ import (
 )
 
 type config struct {
-	Name, CA, Cert, Key, Out string
-	URLs                     []string
+	Name, Policy, CA, Cert, Key, Token, Target, Out string
+	URLs                                            []string
 }
 
 func main() {
@@ -24,12 +24,18 @@ func main() {
 	check(json.Unmarshal(must(os.ReadFile(os.Args[1])), &c))
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Minute)
 	defer cancel()
-	bank := must(client.Connect(c.URLs, c.CA, client.Certificate(c.Cert, c.Key)))
-	transfer := func(amount int) (*client.Result, error) {
-		return bank.Submit(ctx, "POST", "/app/transfer", map[string]any{"payer": c.Name, "amount": amount})
+	user := client.Certificate(c.Cert, c.Key)
+	if c.Policy == "jwt" {
+		user = client.Token(c.Token)
+	}
+	bank := must(client.Connect(c.URLs, c.CA, user))
+	transfer := func(amount int, options ...client.CallOption) (*client.Result, error) {
+		body := map[string]any{"payer": c.Name, "amount": amount}
+		return bank.Submit(ctx, "POST", c.Target, body, options...)
 	}
 
-	n := 0
+	n, firstKey := 1, client.WithKey(c.Name)
+	c.saveProof("1", must(transfer(1, firstKey)))
 	for !c.stopped() {
 		n++
 		result := must(transfer(1))
@@ -37,6 +43,7 @@ func main() {
 		c.saveProof(fmt.Sprint(n), result)
 		time.Sleep(50 * time.Millisecond)
 	}
+	expectMoved(must(transfer(1, firstKey)), 1)
 	expectMoved(must(bank.Read(ctx, "/app/moved/"+c.Name)), n)
 
 	_, err := transfer(1001)

@@ -24,7 +24,7 @@ export function transfer({ caller, body }) {
 
 export const moved = ({ params }) => ({ body: { moved: Math.abs(balance(params.payer)) } });
 
-// Its endpoint is not provable, so its callers get a bare receipt.
+// At /notes it is not provable, so its callers get a bare receipt.
 export function note({ params, body }) {
   ccf.kv.notes.set(ccf.strToBuf(params.id), body.arrayBuffer());
   return { statusCode: 204 };
