@@ -18,7 +18,11 @@ from concordat._attempt import Attempt
 from concordat._run import jitter
 
 VECTORS = Path(__file__).parents[4] / "tests/vectors/testdata"
-CASES = json.loads((VECTORS / "retries.json").read_text())["cases"]
+CASES = [
+    case
+    for name in ("retries.json", "replies.json")
+    for case in json.loads((VECTORS / name).read_text())["cases"]
+]
 OUTCOMES = {
     concordat.RefusedError: "refused",
     concordat.NotRunError: "did not run",

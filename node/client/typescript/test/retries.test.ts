@@ -7,6 +7,7 @@ import { vectors } from "./fixture.js";
 interface Attempt {
   wait: string;
   fail?: "connect" | "lost";
+  replies?: boolean;
   status?: number;
   headers?: Record<string, string>;
   code?: string;
@@ -28,7 +29,9 @@ const OUTCOMES: Record<string, string> = {
   OutcomeUnknownError: "unknown",
 };
 
-function play({ fail, status = 0, headers, code, message }: Attempt): Promise<HttpResponse> {
+function play(attempt: Attempt, id: string): Promise<HttpResponse> {
+  const { fail, replies, status = 0, code, message } = attempt;
+  const headers = { ...attempt.headers, ...(replies && { "x-concordat-reply-to": id }) };
   if (fail) return Promise.reject(fail === "connect" ? new ConnectError() : new Error("lost"));
   const body = Buffer.from(JSON.stringify({ error: { code, message } }));
   return Promise.resolve({ status, headers: new Headers(headers), body });
@@ -42,11 +45,13 @@ async function run({ read, key, outcome, attempts, forever }: Case, resends: boo
   const send = (_: string, { headers }: HttpRequest) => {
     sent.push(headers);
     if (sent.length > attempts.length + 1) end.abort();
-    return play(script[sent.length - 1] ?? last);
+    return play(script[sent.length - 1] ?? last, headers.get("x-concordat-attempt")!);
   };
-  const client = new Client(["https://a.invalid", "https://b.invalid"], { resends, send });
-  const options = { signal: end.signal, idempotencyKey: key };
-  const call = read ? client.read("/app/x", options) : client.submit("POST", "/app/x", 1, options);
+  const client = new Client("https://a.invalid", { resends, send });
+  const { signal } = end;
+  const call = read
+    ? client.read("/app/x", { signal })
+    : client.submit("POST", "/app/x", 1, { signal, idempotencyKey: key });
   assert.equal(
     await call.then(
       () => "committed",
@@ -61,7 +66,7 @@ async function run({ read, key, outcome, attempts, forever }: Case, resends: boo
   );
 }
 
-const { cases } = vectors<{ cases: Case[] }>("retries");
+const cases = ["retries", "replies"].flatMap((name) => vectors<{ cases: Case[] }>(name).cases);
 assert.ok(cases.length > 0);
 for (const vector of cases) test(vector.name, () => run(vector, false));
 

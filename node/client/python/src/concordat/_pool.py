@@ -57,7 +57,7 @@ class _Pool(Generic[_Transport]):
     def __init__(self, open_transport: Callable[[], _Transport]) -> None:
         self.is_closed = False
         self._open_transport: Callable[[], _Transport] = open_transport
-        self._lock = threading.Lock()
+        self._lock = threading.RLock()  # the handler of a signal may call `close`
         self._busy: set[_Connection[_Transport]] = set()
         self._idle: dict[bytes, deque[_Connection[_Transport]]] = defaultdict(deque)
 
