@@ -59,8 +59,9 @@ def test_shared_retry_rules(case: Any, serve: Any, connect: Any) -> None:
     keys = {case.get("key")}
     for step, request in zip(node.script, node.seen, strict=False):
         if request:
-            assert request.headers.get("x-concordat-wait", "") == step["wait"]
-            assert ("idempotency-key" in request.headers) == step["wait"].endswith(";idempotent")
+            wait = step.get("wait", "")
+            assert request.headers.get("x-concordat-wait", "") == wait
+            assert ("idempotency-key" in request.headers) == wait.endswith(";idempotent")
             keys.add(request.headers["idempotency-key"])
     assert len(keys - {None}) <= 1
 

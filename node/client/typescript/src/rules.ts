@@ -94,7 +94,11 @@ export class WriteRules implements Rules {
 
   afterAnswer(answer: Result): Step {
     if (isSuccess(answer)) return "done";
-    if (isError(answer, 409, "ResponseNotStored") && answer.transactionId) {
+    if (
+      isError(answer, 409, "ResponseNotStored") &&
+      answer.transactionId &&
+      answer.wrote !== false
+    ) {
       return (answer.firstStatus ?? 200) < 300 ? "done" : "refused";
     }
     if (answer.wrote !== undefined) {

@@ -5,7 +5,7 @@ import { ConnectError, type HttpRequest, type HttpResponse } from "../src/transp
 import { vectors } from "./fixture.js";
 
 interface Attempt {
-  wait: string;
+  wait?: string;
   fail?: "connect" | "lost";
   replies?: boolean;
   status?: number;
@@ -62,7 +62,7 @@ async function run({ read, key, outcome, attempts, forever }: Case, resends: boo
   const firstKey = key ?? sent[0]?.get("idempotency-key") ?? "missing";
   assert.deepEqual(
     sent.map((headers) => [headers.get("x-concordat-wait") ?? "", headers.get("idempotency-key")]),
-    script.map(({ wait }) => [wait, wait.endsWith(";idempotent") ? firstKey : null]),
+    script.map(({ wait = "" }) => [wait, wait.endsWith(";idempotent") ? firstKey : null]),
   );
 }
 

@@ -113,8 +113,9 @@ class Call:
 
     def _judge_error(self, result: Result) -> Result | CallError | float:
         not_run = result.headers.get("x-concordat-executed") == "no" and not result.transaction_id
+        may_repeat_write = self.writes and result.transaction_id and result.wrote is not False
         match result.status, result.code:
-            case 409, "ResponseNotStored" if self.writes and result.transaction_id:
+            case 409, "ResponseNotStored" if may_repeat_write:
                 return result if (result.first_status or 200) < 300 else self._refuse(result)
             case _ if result.wrote and self.key:  # the key is used, so no earlier attempt can run
                 return self._refuse(result)
