@@ -43,7 +43,6 @@ type call struct {
 	// lastAttemptBy is when the retries end. It is zero if only the context ends them.
 	lastAttemptBy time.Time
 	pause         time.Duration // that the last attempt's answer asked for
-	attempts      int
 	skipsQueue    bool
 	// needsPerson: a failure was one that may last until somebody mends a certificate or the app.
 	needsPerson bool
@@ -62,23 +61,25 @@ func (c *call) run(ctx context.Context, options []CallOption) (*Result, error) {
 	for _, apply := range options {
 		apply(c)
 	}
+	err := c.validate()
+	if err == nil { // before the queue, so that each later error has the bytes for a repeat
+		err = c.client.caller.sign(&c.request)
+	}
+	if err != nil {
+		return nil, &CallError{Outcome: ErrNotRun, Cause: err}
+	}
 	ctx, stop := endWith(ctx, c.client.running.untilClose())
 	defer stop()
-	last := stepGiveUp
-	if c.cause = c.validate(); c.cause == nil {
-		last = c.takeTurn(ctx)
-	}
+	last := c.takeTurn(ctx)
 	if last == stepSucceed {
 		return c.result, nil
 	}
 	if cause := context.Cause(ctx); errors.Is(cause, ErrClosed) && !errors.Is(c.cause, cause) {
 		c.cause = fmt.Errorf("%w; %w", c.cause, cause)
 	}
-	e := &CallError{Outcome: c.outcome(last), Cause: c.cause, Result: c.result}
-	if c.attempts > 0 {
-		e.Key, e.Body = c.key, c.body
+	return nil, &CallError{
+		Outcome: c.outcome(last), Cause: c.cause, Result: c.result, Key: c.key, Body: c.body,
 	}
-	return nil, e
 }
 
 // takeTurn waits in the client's queue, makes all attempts, and returns the step that ends the
@@ -92,7 +93,7 @@ func (c *call) takeTurn(ctx context.Context) (last step) {
 	}
 	limited, cancel := c.untilLastAttempt(ctx)
 	defer cancel()
-	if c.cause = c.client.caller.authenticate(limited, &c.request); c.cause != nil {
+	if c.cause = c.client.caller.addToken(limited, &c.request); c.cause != nil {
 		return stepGiveUp
 	}
 	if c.cause = c.validate(); c.cause != nil { // with the token
@@ -181,7 +182,6 @@ func (c *call) attempt(ctx context.Context, target string) step {
 		timer.Stop()
 	}}
 	name := cryptorand.Text()
-	c.attempts++
 	c.setHeaders(c.header)
 	c.header.Set(AttemptHeader, name)
 	a, _, err := c.client.roundTrip(httptrace.WithClientTrace(ctx, trace), target, &c.request)

@@ -146,24 +146,30 @@ type caller struct {
 	signer *Member
 }
 
-func (c caller) authenticate(ctx context.Context, r *request) (err error) {
-	if c.token != nil {
-		token, err := c.token(ctx)
-		if err != nil {
-			return fmt.Errorf("getting a token: %w", err)
-		}
-		r.header.Set("Authorization", "Bearer "+strings.TrimSpace(token))
+func (c caller) addToken(ctx context.Context, r *request) error {
+	if c.token == nil {
+		return nil
 	}
-	if c.signer != nil && !r.isIdempotent() && r.header.Get("Content-Type") != coseType {
-		h := cose.RequestHeader{
-			Kid: c.signer.ID, CreatedAt: cose.UnixSeconds(time.Now()), Method: r.method,
-		}
-		if h.Target, err = Target(r.path); err != nil {
-			return err
-		}
-		r.header.Set("Content-Type", coseType)
-		r.body, err = cose.SignUser(rand.Reader, c.signer.key, h, r.body)
+	token, err := c.token(ctx)
+	if err != nil {
+		return fmt.Errorf("getting a token: %w", err)
 	}
+	r.header.Set("Authorization", "Bearer "+strings.TrimSpace(token))
+	return nil
+}
+
+func (c caller) sign(r *request) (err error) {
+	if c.signer == nil || r.isIdempotent() || r.header.Get("Content-Type") == coseType {
+		return nil
+	}
+	h := cose.RequestHeader{
+		Kid: c.signer.ID, CreatedAt: cose.UnixSeconds(time.Now()), Method: r.method,
+	}
+	if h.Target, err = Target(r.path); err != nil {
+		return err
+	}
+	r.header.Set("Content-Type", coseType)
+	r.body, err = cose.SignUser(rand.Reader, c.signer.key, h, r.body)
 	return err
 }
 

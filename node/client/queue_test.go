@@ -10,7 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"concordat/ledger/cose"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // hang holds a request until it is cancelled.
@@ -94,6 +96,33 @@ func TestCloseEndsRunningAndQueuedCalls(t *testing.T) {
 			return mockAttempt{Status: 200}
 		})
 		fixture.Must(c.Read(t.Context(), "/app/again"))(t)
+	})
+}
+
+// A program repeats a write with what its last error has. Without the key that would be a new one.
+func TestACallThatEndsInTheQueueKeepsKeyAndBody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mockClient(t, hang)
+		c.queue = newCallQueue(1)
+		user := pki.Host(t, "user", nil)
+		c.caller.signer = fixture.Must(NewMember(user.PEM, fixture.Must(user.Key.PEM())(t)))(t)
+		submit := func(want error, body any, options ...CallOption) *CallError {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			_, err := c.Submit(ctx, "POST", "/pay", body, options...)
+			fixture.Fails(t, err, want)
+			failed, _ := errors.AsType[*CallError](err)
+			return failed
+		}
+		lost := submit(ErrUnknown, 1)
+		c.queue.slots <- struct{}{}
+		repeat := submit(ErrNotRun, lost.Body, WithKey(lost.Key), WithHeader("Content-Type", coseType))
+		fixture.Equal(t, repeat.Key, lost.Key)
+		fixture.SlicesEqual(t, repeat.Body, lost.Body)
+
+		first := submit(ErrNotRun, 2)
+		fixture.Equal(t, first.Key != "", true)
+		fixture.Equal(t, string(fixture.Must(cose.ParseUser(first.Body))(t).Payload), "2")
 	})
 }
 
