@@ -19,6 +19,8 @@ type Error struct {
 	Close   bool
 
 	ofNode bool // see Unavailable
+	// tellsOutcome: a client that cannot read the code takes a write that ran for a refusal.
+	tellsOutcome bool
 }
 
 func (e *Error) Error() string { return fmt.Sprintf("%d %s: %s", e.Status, e.Code, e.Message) }

@@ -81,16 +81,23 @@ func (c *Context) replayResponse() (replayed bool, err error) {
 func explainUnknownOutcome(err error) error {
 	const advice = "which leaves the outcome unknown: check whether an earlier attempt wrote, and only then send a new key."
 	if e, ok := errors.AsType[*idempotency.ExpiredError](err); ok {
-		return Errorf(http.StatusConflict, CodeOutcomeUnknown,
+		return outcomeError(CodeOutcomeUnknown,
 			"This key is dated before %s, so the service may have forgotten it, %s",
 			e.Horizon.Format(time.RFC3339), advice)
 	}
 	if errors.Is(err, idempotency.ErrOtherRoute) {
-		return Errorf(http.StatusConflict, CodeOutcomeUnknown,
+		return outcomeError(CodeOutcomeUnknown,
 			"A node of 0.4.0 may have stored this key under an earlier route of the application, %s",
 			advice)
 	}
 	return err
+}
+
+// outcomeError makes a 409 that is no refusal: the request has written, or may have.
+func outcomeError(code, format string, args ...any) *Error {
+	e := Errorf(http.StatusConflict, code, format, args...)
+	e.tellsOutcome = true
+	return e
 }
 
 // findKey returns a request's key and the header that has it; "" for none.
@@ -181,7 +188,7 @@ func (c *Context) respondAsBefore(row *idempotency.Row) error {
 	c.repeats = first
 	in, err := ParseForwardedResponse(row.Response)
 	if row.Kind == idempotency.KindTooLarge {
-		e := Errorf(http.StatusConflict, CodeResponseNotStored,
+		e := outcomeError(CodeResponseNotStored,
 			"This request was executed as transaction %s, but its response was too large to store: ask for the status of that transaction.", first)
 		e.Header = append(e.Header, headerField(headerTxID, first.String()))
 		for _, f := range in.Fields { // none in a row from before 0.4.0

@@ -283,6 +283,31 @@ func TestALargeResponseIsNotStoredAndNotWrittenAgain(t *testing.T) {
 	fixture.Equal(t, w.runs, 3)
 }
 
+// A library that cannot read these codes would report a committed write as refused.
+func TestAStyleHidesNoOutcomeFromALibrary(t *testing.T) {
+	w := newWorld(t, func(c *Config) {
+		c.addToApp(Endpoint{
+			Verb: "POST", Path: "/large", Idempotency: &Idempotency{},
+			Style: &Style{Error: func(*Error) (string, []byte) { return "text/plain", []byte("oops") }},
+			Handler: func(c *Context) error {
+				c.Tx().Map("public:m").Put([]byte("k"), nil)
+				return c.Raw(200, "", make([]byte, maxStoredResponse+1))
+			},
+		})
+	})
+	w.front.keys = idempotency.NewStore(1)
+	send := func(key, attempt string) string {
+		return string(w.call("POST", "/app/large", "", keyHeader, key, server.HeaderAttempt, attempt).Body)
+	}
+	key := keyAt(0)
+	send(key, "a")
+	fixture.Contains(t, send(key, "b"), `"code":"ResponseNotStored"`)
+	fixture.Equal(t, send(key, ""), "oops", "for the application's own clients")
+	send("next", "c")
+	fixture.Contains(t, send(key, "d"), outcomeUnknown)
+	fixture.Equal(t, send(key, ""), "oops")
+}
+
 func TestOnlyAttemptsOfOneRequestConflict(t *testing.T) {
 	w := newKeyedWorld(t)
 	w.before = func() { fixture.Equal(t, w.post("x", keyHeader, "b"), executed("2.1", 2)) }

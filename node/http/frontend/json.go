@@ -123,7 +123,9 @@ func notAcceptable(accept string) error {
 func (c *Context) respondWithError(err error) {
 	e := toHTTPError(err)
 	e.fillResponse(c.Resp, c.errorProtocol())
-	c.responseStyle().renderError(e, c.Resp)
+	if !e.tellsOutcome || c.Req.Attempt() == "" { // the libraries know only the node's form
+		c.responseStyle().renderError(e, c.Resp)
+	}
 	c.execution.dropped, c.execution.answered = dropsRun(err), c.isHandlersAnswer(err)
 	c.traceException(err)
 }
