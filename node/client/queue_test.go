@@ -116,7 +116,8 @@ func TestACallThatEndsInTheQueueKeepsKeyAndBody(t *testing.T) {
 		}
 		lost := submit(ErrUnknown, 1)
 		c.queue.slots <- struct{}{}
-		repeat := submit(ErrNotRun, lost.Body, WithKey(lost.Key), WithHeader("Content-Type", coseType))
+		repeat := submit(ErrNotRun, lost.Body, WithKey(lost.Key),
+			WithHeader("Content-Type", coseType))
 		fixture.Equal(t, repeat.Key, lost.Key)
 		fixture.SlicesEqual(t, repeat.Body, lost.Body)
 

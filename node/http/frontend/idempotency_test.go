@@ -288,7 +288,7 @@ func TestAStyleHidesNoOutcomeFromALibrary(t *testing.T) {
 	w := newWorld(t, func(c *Config) {
 		c.addToApp(Endpoint{
 			Verb: "POST", Path: "/large", Idempotency: &Idempotency{},
-			Style: &Style{Error: func(*Error) (string, []byte) { return "text/plain", []byte("oops") }},
+			Style: &Style{Error: func(*Error) (string, []byte) { return "", []byte("oops") }},
 			Handler: func(c *Context) error {
 				c.Tx().Map("public:m").Put([]byte("k"), nil)
 				return c.Raw(200, "", make([]byte, maxStoredResponse+1))
@@ -297,7 +297,8 @@ func TestAStyleHidesNoOutcomeFromALibrary(t *testing.T) {
 	})
 	w.front.keys = idempotency.NewStore(1)
 	send := func(key, attempt string) string {
-		return string(w.call("POST", "/app/large", "", keyHeader, key, server.HeaderAttempt, attempt).Body)
+		r := w.call("POST", "/app/large", "", keyHeader, key, server.HeaderAttempt, attempt)
+		return string(r.Body)
 	}
 	key := keyAt(0)
 	send(key, "a")
