@@ -1,6 +1,7 @@
 package logging
 
 import (
+	"crypto/rand"
 	"encoding/base64"
 	"encoding/json"
 	"net/http"
@@ -37,9 +38,26 @@ func TestConformance(t *testing.T) {
 	}
 	for _, s := range []*testService{g, j} {
 		checkEndpointCoverage(t, s)
+		checkSignedTargets(t, s)
 		for _, problem := range s.api.Problems() {
 			t.Errorf("%s, against its OpenAPI document: %s", s.in, problem)
 		}
+	}
+}
+
+// checkSignedTargets sends a message that was signed for a read, and one that names no request.
+func checkSignedTargets(t *testing.T, s *testService) {
+	t.Helper()
+	p := s.people["user0"]
+	for want, h := range map[string]cose.RequestHeader{
+		"signed for another method": {Kid: p.id, Method: "GET", Target: "/app/log/private"},
+		"demands a signed method":   {Kid: p.id},
+	} {
+		message := fixture.Must(cose.SignUser(rand.Reader, p.key, h, []byte("x")))(t)
+		r := s.sendAndPoll(post("/app/log/cose_signed_content", string(message)).
+			with(headers{"content-type": "application/cose"}))
+		fixture.Equal(t, r.status, http.StatusUnauthorized, s.in, want)
+		fixture.Contains(t, string(r.body), want)
 	}
 }
 

@@ -133,7 +133,8 @@ func testSigned(m market) {
 	}
 	p := proof.New(part(answer.Header), body, []byte(r.Body), part("x-concordat-receipt"))
 	fixture.Write(m, m.path("signed"), p.Marshal())
-	m.verify("signed").Exits(0).Prints("by user_cose_sign1: "+signer.Kid, "signed    Carol", "COSE")
+	m.verify("signed").Exits(0).Prints("by user_cose_sign1: "+signer.Kid, "signed    Carol", "COSE",
+		"unsigned  the method and the target: the caller may have signed this body for another")
 
 	// Here the certificate admits the caller, and nothing looks at the signature.
 	m.call("certified", "/js/2", "--as", "user0", "-d", "@"+fixture.Save(m, "message", body)).Fails()
