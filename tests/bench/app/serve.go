@@ -119,7 +119,7 @@ func Serve(file string) error {
 		defer done()
 	}
 	nodeLog := outputs.NewLog(os.Stderr) // to a file, with the same lines as a user's node
-	defer func() { _ = nodeLog.Flush() }()
+	defer nodeLog.Flush()
 	n, err := node.Start(withProgram(node.Options{
 		Config: c, Dir: ".", Platform: platform, Now: time.Now,
 		Random: rand.Reader, Version: "bench",
