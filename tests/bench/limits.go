@@ -63,6 +63,9 @@ var limits = map[string][]page.Limit{
 		{Row: "flood of", Column: "another's write, s", Most: 5},
 		{Row: "flood of", Column: "a vote, s", Most: 5},
 	},
+	"sick": {
+		{Column: "Concordat", Most: 15}, // three election timeouts, in every row
+	},
 	"growth": {
 		{Row: "write, CPU", Column: "10,000,000", Most: 1.5},
 	},

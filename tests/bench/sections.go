@@ -44,6 +44,7 @@ var sections = []section{
 	{"lists", sectionRun.printLists, 0, 0},
 	{"floods", sectionRun.printFloods, 0, 15},
 	{"sites", sectionRun.printSites, 3, 4},
+	{"sick", sectionRun.printSickNodes, 0, 25},
 	{"archive", sectionRun.printArchive, 0, 0},
 	{"large", sectionRun.printLargeState, 0, 0},
 	{growthSection, sectionRun.printGrowth, 5, 0.5},

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"concordat/node/tools/load"
+	"concordat/tests/wan"
 )
 
 // Etcd is etcd, with TLS between clients and servers and between servers.
@@ -45,11 +46,14 @@ func startEtcd(nodes int) (*Target, error) {
 	get := func(conn, i int) []byte { return appendField(nil, 1, []byte("0")) }
 	return &Target{Servers: h.pids(), Stop: h.stopAll, Operations: []Operation{
 		{Name: "put", Shapes: Connections(64, 1024), Dial: h.grpcDialer(leader, etcdPut, put)},
-		{Name: "linearizable get", Shapes: Connections(64), Dial: h.grpcDialer(leader, "/etcdserverpb.KV/Range", get)},
+		{Name: "linearizable get", Shapes: Connections(64), Dial: h.grpcDialer(leader, etcdRange, get)},
 	}}, nil
 }
 
-const etcdPut = "/etcdserverpb.KV/Put"
+const (
+	etcdPut   = "/etcdserverpb.KV/Put"
+	etcdRange = "/etcdserverpb.KV/Range"
+)
 
 // etcdServer has the addresses of one server, and the way to start it.
 type etcdServer struct {
@@ -57,6 +61,8 @@ type etcdServer struct {
 	// With HTTP on a separate port, gRPC does not use net/http, which is faster.
 	http  string
 	start func(*exec.Cmd) error
+	site  *wan.Site // nil on loopback
+	flags []string  // these replace the usual ones
 }
 
 // startEtcdServers returns the index of the leader.
@@ -67,15 +73,17 @@ func (h *processGroup) startEtcdServers(servers []etcdServer) (leader int, err e
 	}
 	for i, s := range servers {
 		client, peer := "https://"+s.client, "https://"+s.peer
-		if err := h.startServerWith(s.start, "etcd", "--name", fmt.Sprintf("n%d", i),
-			"--data-dir", fmt.Sprintf("data%d", i),
-			"--listen-client-urls", client, "--listen-client-http-urls", "https://"+s.http,
+		flags := []string{
+			"--name", fmt.Sprintf("n%d", i), "--data-dir", fmt.Sprintf("data%d", i),
+			"--listen-client-urls", client, "--listen-client-http-urls", "https://" + s.http,
 			"--advertise-client-urls", client, "--listen-peer-urls", peer,
 			"--initial-advertise-peer-urls", peer,
 			"--initial-cluster", strings.Join(cluster, ","), "--cert-file", h.cert,
 			"--key-file", h.key, "--peer-cert-file", h.cert, "--peer-key-file", h.key,
 			"--peer-trusted-ca-file", h.cert, "--quota-backend-bytes", "8000000000", "--log-level",
-			"error"); err != nil {
+			"error",
+		}
+		if err := h.startServerWith(s.start, "etcd", append(flags, s.flags...)...); err != nil {
 			return 0, err
 		}
 	}

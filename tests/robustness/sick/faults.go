@@ -31,7 +31,7 @@ var Faults = []Fault{
 	{Name: "slow ledger disk", Disables: true, set: (*Host).slowLedger, needsBytes: true},
 	{Name: "frozen state folder", Disables: true, set: (*Host).freezeState},
 	{Name: "unread log", set: (*Host).ignoreLog, needsLogLines: true},
-	{Name: "lost large packets", Disables: true, set: (*Host).loseLargePackets},
+	{Name: "lost large packets", Disables: true, set: (*Host).loseLargePackets, needsBytes: true},
 	{Name: "thin link", set: (*Host).thinLink, needsBytes: true},
 	{Name: "starved processor", Disables: true, set: (*Host).starve},
 }
