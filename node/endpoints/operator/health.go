@@ -24,7 +24,9 @@ const lateCommitTimeouts = 3
 // NewHealth judges commits by the oldest write that waits, and by the newest one that did. A write
 // may first wait for its signature, as long as the configuration says.
 func NewHealth(h core.Health, signatureDelay time.Duration) Health {
-	out := Health{Report: h.Own, CommitWait: h.CommitWait, CommitTimeout: h.Timeout + signatureDelay}
+	out := Health{
+		Report: h.Own, CommitWait: h.CommitWait, CommitTimeout: h.Timeout + signatureDelay,
+	}
 	if h.SinceLastCommit < lateCommitTimeouts*h.Timeout {
 		out.CommitWait = max(h.CommitWait, h.LastCommitWait)
 	}

@@ -81,7 +81,9 @@ func TestLagNamesStallsAndCountsFromThePrimarysEnd(t *testing.T) {
 	}
 	w.node.standing.Peers = []membership.PeerProgress{{
 		NodeID: backup.key.ID(), Seqno: 1,
-		Report: health.Report{Stall: health.Stall{Part: health.Disk, Age: time.Minute}, Standby: true},
+		Report: health.Report{
+			Stall: health.Stall{Part: health.Disk, Age: time.Minute}, Standby: true,
+		},
 	}}
 	own := `"stalled":{"age_ms":1000,"disables":false,"part":"log"}`
 	fixture.Contains(t, w.get("/node/network/lag").Body, own, `"behind":1`,

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// handOverTimeout is two election timeouts, by default. Consensus gives a transfer up after one.
+	// handOverTimeout is two election timeouts, by default. Consensus gives a transfer up after
+	// the first.
 	handOverTimeout = 10 * time.Second
 	// saveTimeout is how long a response waits for the disk. A stuck disk is a reason for standby.
 	saveTimeout = 2 * time.Second

@@ -143,8 +143,8 @@ const (
 	// graceTimeout is the whole time for what cannot change the verdict: the other addresses once a
 	// working node has answered, and the details once a node is known to be stuck.
 	graceTimeout = 3 * time.Second
-	// goneTimeout replaces SilenceTimeout for a node that does not answer here either. A new primary
-	// counts silence only from its election.
+	// goneTimeout replaces SilenceTimeout for a node that does not answer here either. A new
+	// primary counts silence only from its election.
 	goneTimeout = time.Second
 )
 
@@ -182,7 +182,8 @@ func observeOnce(ctx context.Context, t Target) (*Facts, error) {
 		return nil, errors.New("the service has no address: name one with --url")
 	}
 	probeSources(ctx, sources)
-	best := slices.MaxFunc(sources, func(a, b source) int { return cmp.Compare(a.rank(), b.rank()) })
+	best := slices.MaxFunc(sources,
+		func(a, b source) int { return cmp.Compare(a.rank(), b.rank()) })
 	f := best.Facts
 	for _, other := range sources {
 		if other.Facts != f {

@@ -152,7 +152,8 @@ func (f *Facts) explainsFailedSend(sender *Work, receiver string) bool {
 // isBehindStuckLink reports whether only one node responds to the probe, and says that its link is
 // stuck. This machine then seems to share that link.
 func (f *Facts) isBehindStuckLink() bool {
-	responding := slices.DeleteFunc(slices.Clone(f.Work), func(w Work) bool { return w.Fault != nil })
+	responding := slices.DeleteFunc(slices.Clone(f.Work),
+		func(w Work) bool { return w.Fault != nil })
 	return len(responding) == 1 && slices.ContainsFunc(f.SelfReports, func(r SelfReport) bool {
 		return r.ID == responding[0].ID && r.Stalled != nil && r.Stalled.Part == rule.Link.String()
 	})

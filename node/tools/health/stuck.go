@@ -195,7 +195,8 @@ func describeCure(f *Facts, found *Finding) string {
 func (s *Summary) noteStandby(f *Facts) {
 	for _, p := range f.Progress {
 		isStandby := p.Standby
-		if i := slices.IndexFunc(f.SelfReports, func(r SelfReport) bool { return r.ID == p.ID }); i >= 0 {
+		isOwn := func(r SelfReport) bool { return r.ID == p.ID }
+		if i := slices.IndexFunc(f.SelfReports, isOwn); i >= 0 {
 			isStandby = f.SelfReports[i].Standby
 		}
 		if !isStandby || p.Status != tables.NodeTrusted || !p.IsAlive() {

@@ -166,7 +166,8 @@ func (r *leadRunner) findKey(folder string) error {
 	}
 	for _, dir := range []string{folder, filepath.Join(folder, founding.NodeDir)} {
 		if _, err := os.Stat(filepath.Join(dir, operatorKeyFile)); err == nil {
-			r.cert, r.key = filepath.Join(dir, operatorCertFile), filepath.Join(dir, operatorKeyFile)
+			r.cert = filepath.Join(dir, operatorCertFile)
+			r.key = filepath.Join(dir, operatorKeyFile)
 			return nil
 		}
 	}
