@@ -54,6 +54,25 @@ func (h *heldFlush) age(now time.Time, writersWait bool, flushed ledger.Seqno,
 	return max(min(waited, snapshotsFrozenFor), waited-snapshotGrace)
 }
 
+// shedsUsers reports whether load balancers should send users to other nodes because of a stall.
+func (n *Node) shedsUsers() bool {
+	r := n.currentReplica()
+	return r != nil && shedsUsers(r.Health(), n.disks.Status().State)
+}
+
+// shedsUsers makes one exception: if all disks are full, reads must go on.
+func shedsUsers(h consensus.Health, space capacity.Level) bool {
+	if !h.Own.Stall.Disables() {
+		return false
+	}
+	for _, peer := range h.Peers {
+		if !peer.Stall.Disables() {
+			return true
+		}
+	}
+	return space < capacity.Reserve
+}
+
 // startFolderProbes probes the node's folders until the node ends.
 func (n *Node) startFolderProbes() {
 	for watch, dir := range map[*consensus.Stopwatch]string{

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"concordat/consensus"
+	"concordat/consensus/health"
 	"concordat/ledger"
 	"concordat/node/capacity"
 	"concordat/tests/fixture"
@@ -51,5 +53,24 @@ func TestAFlushThatWaitsForSpace(t *testing.T) {
 		now := time.Now()
 		h.age(now, c.writersWait, 7, 0, disks)
 		fixture.Equal(t, h.age(now.Add(time.Hour), c.writersWait, 7, 0, disks), c.want, c.about)
+	}
+}
+
+func TestAStalledNodeShedsItsUsersUnlessAllDisksAreFull(t *testing.T) {
+	var well health.Report
+	stalled := health.Report{Stall: health.Stall{Part: health.Disk, Age: time.Minute}}
+	for _, tt := range []struct {
+		about     string
+		own, peer health.Report
+		space     capacity.Level
+		want      bool
+	}{
+		{"it is well", well, stalled, capacity.Reserve, false},
+		{"only its disk is full", stalled, well, capacity.Reserve, true},
+		{"all disks are frozen", stalled, stalled, capacity.Ample, true},
+		{"all disks are full", stalled, stalled, capacity.Reserve, false},
+	} {
+		h := consensus.Health{Own: tt.own, Peers: map[uint64]health.Report{2: stalled, 3: tt.peer}}
+		fixture.Equal(t, shedsUsers(h, tt.space), tt.want, tt.about)
 	}
 }

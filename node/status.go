@@ -37,7 +37,7 @@ func (n operatorView) Evidence() *attest.Evidence { return n.id.evidence }
 // Ready implements operator.Node. A node without a primary would serve old state, and so would a
 // stalled one.
 func (n operatorView) Ready(actor string) bool {
-	return n.certificates.endorsed.Load() && !n.cluster.IsIsolated() && !n.cluster.IsStalled() &&
+	return n.certificates.endorsed.Load() && !n.cluster.IsIsolated() && !n.shedsUsers() &&
 		(actor != "app" || n.appOpen.Load())
 }
 

@@ -44,8 +44,11 @@ type healthState struct {
 type peerHealth struct {
 	report health.Report // the peer's own word; it stands while the peer is silent
 	// For how long the peer has got none of this node's bytes, and this node none of the peer's.
-	// The peer told the second at noticeAt.
-	outboundAge, inboundAge, noticeAt time.Duration
+	outboundAge, inboundAge time.Duration
+	// notices counts those of the peer, which has none if it is of release 0.4.0. noticeAge is the
+	// real time since the last one, by noticesAtTick and noticeAt.
+	notices, noticesAtTick uint64
+	noticeAt, noticeAge    time.Duration
 	// Fields of a leader: the committed entries that the peer lacks, and what follows from them.
 	lag     health.Backlog
 	finding health.Stall
@@ -84,7 +87,7 @@ func (c *Core) ObserveLink(peer uint64, age time.Duration) {
 func (c *Core) ObserveNotice(peer uint64, n health.Notice) {
 	if p := c.health.peers[peer]; p != nil {
 		p.report = n.Own
-		p.inboundAge, p.noticeAt = n.LinkAge, c.health.clock.Now
+		p.inboundAge, p.notices = n.LinkAge, p.notices+1
 	}
 	if peer == c.leader {
 		c.health.finding = n.Finding
@@ -127,6 +130,7 @@ func (c *Core) reportOn(id uint64) health.Report {
 	}
 	r := p.report
 	r.Stall = r.Stall.Or(p.finding)
+	r.Probation = r.Probation || p.noticeAge > c.cfg.StallTimeout*3/4
 	return r
 }
 
@@ -166,6 +170,7 @@ func (c *Core) tickHealth(now time.Duration) {
 	h, timeout := &c.health, c.cfg.StallTimeout
 	step, tickAge := h.clock.Tick(now, timeout)
 	c.trackPeers()
+	c.ageNotices(now)
 	ages := c.measureOwnWork()
 	ages[health.Processor] = tickAge
 	for part := range ages {
@@ -173,20 +178,19 @@ func (c *Core) tickHealth(now time.Duration) {
 		ages[part] = max(ages[part], h.external[part])
 	}
 	h.own.Stall = health.Judge(ages, timeout)
-	h.own.Probation = h.probation.Observe(h.clock.Now, h.own.Stall, timeout)
+	// Nodes that suffer from one cause stall one after the other.
+	isAboutToStall := health.Judge(ages, timeout/2).Disables()
+	h.own.Probation = h.probation.Observe(h.clock.Now, h.own.Stall, timeout) || isAboutToStall
 	c.judgePeers(ages[health.Link] > timeout)
 	c.measureCommits()
 }
 
-// trackPeers gives each other voter a peerHealth, drops those of nodes that have left, and lets
-// the word of a silent peer on its link expire.
+// trackPeers gives each other voter a peerHealth, and drops those of nodes that have left.
 func (c *Core) trackPeers() {
 	peers := c.health.peers
-	for id, p := range peers {
+	for id := range peers {
 		if !c.group.Has(id) {
 			delete(peers, id)
-		} else if c.health.clock.Now-p.noticeAt > c.cfg.StallTimeout {
-			p.inboundAge = 0
 		}
 	}
 	for _, voters := range [][]uint64{c.group.Voters, c.group.Outgoing} {
@@ -194,6 +198,19 @@ func (c *Core) trackPeers() {
 			if id != c.cfg.ID && peers[id] == nil {
 				peers[id] = &peerHealth{}
 			}
+		}
+	}
+}
+
+// ageNotices goes by the real time, since the ticks of a starved node make old words look new. The
+// word of a silent peer on its link expires.
+func (c *Core) ageNotices(now time.Duration) {
+	for _, p := range c.health.peers {
+		if p.notices != p.noticesAtTick || p.notices == 0 {
+			p.noticesAtTick, p.noticeAt = p.notices, now
+		}
+		if p.noticeAge = now - p.noticeAt; p.noticeAge > c.cfg.StallTimeout {
+			p.inboundAge = 0
 		}
 	}
 }

@@ -205,6 +205,27 @@ func TestASickPrimaryStaysIfTheOthersAreNoQuorum(t *testing.T) {
 	}
 }
 
+// On a machine that is too busy for all of them, the primary is only the first to stall.
+func TestASickPrimaryGivesNoWayToNodesThatAreAboutToStall(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.stallFlush(1)
+	n.pass(stallTicks / 3)
+	n.stallFlush(2)
+	n.stallFlush(3)
+	n.pass(2 * stallTicks)
+	fixture.Equal(t, n.nodes[1].core.Role().View, firstView, "the view")
+}
+
+func TestASickPrimaryGivesNoWayOnOldWords(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.pass(2)
+	n.stallFlush(1)
+	n.tick(2*stallTicks, 0)
+	fixture.Equal(t, n.leader(), 1, "the primary while no notice comes")
+	n.pass(3)
+	fixture.Equal(t, n.leader(), 2, "the primary")
+}
+
 func TestAStuckLinkIsBlamedOnTheRightEnd(t *testing.T) {
 	n := nodesAfterFirstWrite(t, 3, nil)
 	n.pass(1)

@@ -83,7 +83,8 @@ type Report struct {
 	Stall Stall
 	// Standby means that the node's operator keeps it from leading.
 	Standby bool
-	// Probation means that the node has stalled lately. A sick primary does not give way to it.
+	// Probation means that the node has stalled lately, is half way to a stall, or has not told of
+	// itself lately. A sick primary does not give way to it.
 	Probation bool
 }
 
