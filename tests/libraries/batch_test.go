@@ -35,7 +35,8 @@ func runBatches(t *testing.T, programs []*program) {
 			continue
 		}
 		measure := func(atOnce int) time.Duration {
-			args := append(strings.Fields(line), s.url, keys, fmt.Sprint(batchCalls), fmt.Sprint(atOnce))
+			args := append(strings.Fields(line), s.url, keys,
+				fmt.Sprint(batchCalls), fmt.Sprint(atOnce))
 			cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
 			cmd.Dir = p.dir
 			out, err := cmd.CombinedOutput()

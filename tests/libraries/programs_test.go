@@ -31,8 +31,8 @@ type config struct {
 }
 
 // program transfers 1 again and again, until the file stop is in its folder out. It verifies each
-// proof, and saves it there as N.proof. Then it repeats its first transfer under the same key, if it
-// has kept that, overdraws, and saves refusal.proof. It handles no other error.
+// proof, and saves it there as N.proof. Then it repeats its first transfer under the same key, if
+// it has kept that, overdraws, and saves refusal.proof. It handles no other error.
 type program struct {
 	name   string
 	policy string // that must admit it

@@ -10,8 +10,8 @@ from itertools import pairwise
 from typing import Any
 
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
+from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
-from cryptography.hazmat.primitives.serialization import load_der_public_key, load_pem_public_key
 
 from . import _certificates as certificates
 from . import _cose as cose
@@ -69,7 +69,7 @@ class Statement:
 
     def _is_valid(self, der: bytes, signature: bytes) -> bool:
         try:
-            key = load_der_public_key(der)
+            key = serialization.load_der_public_key(der)
             if not isinstance(key, ec.EllipticCurvePublicKey):
                 return False
             cose.verify_raw(key, self.message(), signature)
@@ -147,7 +147,7 @@ class Anchors:
         try:
             from cryptography.hazmat.primitives.asymmetric.mldsa import MLDSA65PublicKey
 
-            key = load_pem_public_key(self._mldsa_pem)
+            key = serialization.load_pem_public_key(self._mldsa_pem)
         except (ImportError, UnsupportedAlgorithm):
             raise VerificationError(
                 "this version of cryptography lacks ML-DSA: update it"
