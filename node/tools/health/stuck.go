@@ -116,8 +116,8 @@ func (f *Facts) listStalls() (list []Finding) {
 	return list
 }
 
-// listFindings names each node once. If writes are late and every node keeps up with what it gets,
-// the bytes wait on their way out of the primary.
+// listFindings names each node once. If writes are late and a quorum keeps up with what it gets,
+// the bytes wait on their way out of the primary. A backup that lags is then no cause of that.
 func (f *Facts) listFindings() []Finding {
 	list := f.listStalls()
 	for _, found := range f.listProbeFindings() {
@@ -125,7 +125,9 @@ func (f *Facts) listFindings() []Finding {
 			list = append(list, found)
 		}
 	}
-	isCause := func(o Finding) bool { return o.Part != rule.Log.String() }
+	isCause := func(o Finding) bool {
+		return o.Part != rule.Log.String() && o.Part != rule.Replication.String()
+	}
 	if f.Commits.areLate() && !slices.ContainsFunc(list, isCause) && f.hearsQuorum() {
 		list = append(list, Finding{
 			NodeID: f.Commits.Primary, Part: rule.Link.String(),
@@ -137,12 +139,13 @@ func (f *Facts) listFindings() []Finding {
 }
 
 // hearsQuorum reports whether the primary has heard most trusted nodes while the writes waited.
+// Those that lag do not count.
 func (f *Facts) hearsQuorum() bool {
 	trusted, heard := 0, 0
 	for _, p := range f.Progress {
 		if p.Status == tables.NodeTrusted {
 			trusted++
-			if p.IsAlive() && *p.SilentMillis < f.Commits.TimeoutMillis {
+			if p.IsAlive() && *p.SilentMillis < f.Commits.TimeoutMillis && !p.IsDisabled() {
 				heard++
 			}
 		}

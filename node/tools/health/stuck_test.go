@@ -99,6 +99,13 @@ func TestStuckNodesAreNamed(t *testing.T) {
 				"3 of 3 alive", "`concordat node standby`",
 			},
 		},
+		"writes wait, and one backup gets less of the primary's link": {func(f *Facts) {
+			f.Commits.WaitMillis, f.Progress[1].Report = 27_000, stalled("replication")
+		}, "alice:link bob:replication", []string{"aaaaaaaa… is the primary"}},
+		"writes wait for a backup that lags, beside a silent one": {func(f *Facts) {
+			f.Commits.WaitMillis, f.Progress[1].Report = 27_000, stalled("replication")
+			f.Progress[2].SilentMillis = nil
+		}, "bob:replication", []string{"writes wait 27s"}},
 		"writes wait for stuck disks": {func(f *Facts) {
 			f.Commits.WaitMillis = 27_000
 			f.Progress[1].Report, f.Progress[2].Report = stalled("disk"), stalled("disk")
