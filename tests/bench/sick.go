@@ -136,14 +136,15 @@ func (r sectionRun) printPauses(w io.Writer, patients ...*patient) error {
 
 // measurePause returns the cell of a fault that lasts so long.
 func (p *patient) measurePause(f sick.Fault, atPrimary bool, length time.Duration) (string, error) {
-	victim, err := p.awaitWell()
+	primary, err := p.awaitWell()
 	if err != nil {
 		return "", err
 	}
+	victim := primary
 	if !atPrimary {
-		victim = (victim + 1) % len(p.hosts)
+		victim = (primary + 1) % len(p.hosts)
 	}
-	e, err := f.Begin(p, p.hosts, victim)
+	e, err := f.Begin(p, p.hosts, victim, primary)
 	if err != nil {
 		return "", err
 	}

@@ -89,7 +89,7 @@ func (s *sickService) suffer(t *testing.T, f sick.Fault, atPrimary bool) {
 	}
 	witness := s.Nodes()[(victim.Index+1)%len(s.hosts)]
 	before := fixture.Must(s.Network(t.Context(), witness))(t)
-	e := fixture.Must(f.Begin(s.users, s.hosts, victim.Index))(t)
+	e := fixture.Must(f.Begin(s.users, s.hosts, victim.Index, primary.Index))(t)
 	began := time.Now()
 	defer func() { fixture.NoError(t, e.End()) }()
 

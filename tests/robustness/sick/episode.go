@@ -14,7 +14,7 @@ type Service interface {
 	Read(ctx context.Context, server int) error
 }
 
-// The load of an episode. Requests begin at their intervals whether earlier ones have ended or not,
+// The load of an episode. Small requests begin at their intervals whether earlier ones have ended or not,
 // so one that hangs at the sick server does not hide that others commit.
 const (
 	smallInterval, smallSize = 100 * time.Millisecond, 256
@@ -34,25 +34,32 @@ type Episode struct {
 	commits commits
 }
 
-// Begin gives the fault to the host with this index.
-func (f Fault) Begin(s Service, hosts Hosts, index int) (*Episode, error) {
+// Begin gives the fault to the host with this index. Large writes go to the server that is the
+// primary now, so that they fill a link in one direction only.
+func (f Fault) Begin(s Service, hosts Hosts, index, primary int) (*Episode, error) {
 	if err := f.set(hosts[index], true); err != nil {
 		return nil, err
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	e := &Episode{fault: f, host: hosts[index], stop: stop, commits: commits{last: time.Now()}}
-	write := func(size int) func(context.Context, int) {
-		return func(ctx context.Context, turn int) {
-			if began := time.Now(); s.Write(ctx, turn%len(hosts), size) == nil {
-				e.mu.Lock()
-				defer e.mu.Unlock()
-				e.commits.add(began, time.Now())
-			}
+	write := func(ctx context.Context, server, size int) {
+		if began := time.Now(); s.Write(ctx, server, size) == nil {
+			e.mu.Lock()
+			defer e.mu.Unlock()
+			e.commits.add(began, time.Now())
 		}
 	}
-	e.repeat(ctx, smallInterval, write(smallSize))
+	e.repeat(ctx, smallInterval, func(ctx context.Context, turn int) {
+		write(ctx, turn%len(hosts), smallSize)
+	})
 	if f.needsBytes {
-		e.repeat(ctx, largeInterval, write(largeSize))
+		var writing sync.Mutex // one at a time, or their number alone would decide the pause
+		e.repeat(ctx, largeInterval, func(ctx context.Context, _ int) {
+			if writing.TryLock() {
+				defer writing.Unlock()
+				write(ctx, primary, largeSize)
+			}
+		})
 	}
 	if f.needsLogLines {
 		e.repeat(ctx, readInterval, func(ctx context.Context, _ int) {

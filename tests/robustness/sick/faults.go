@@ -14,11 +14,11 @@ type Fault struct {
 	needsBytes, needsLogLines bool
 }
 
-// The limits of the faults. The large writes of an episode exceed both rates. A primary needs ten
-// seconds to send one of them to two backups, which is two election timeouts by default.
+// The limits of the faults. The large writes of an episode exceed both rates. A primary needs eight
+// seconds to send one of them to two backups, which is longer than an election timeout.
 const (
 	slowDiskRate   = 100_000 // bytes a second
-	thinLinkMbit   = 1.5
+	thinLinkMbit   = 1.8
 	thinLinkQueue  = time.Second // a short one would lose heartbeats too, which is another fault
 	largestPacket  = 1400
 	ethernetPacket = 1500

@@ -23,8 +23,9 @@ import (
 var ErrUnsupported = errors.New("hosts that fall ill need Linux, root, loop devices, mkfs.ext4, " +
 	"fsfreeze, and control groups for processors and disks")
 
-// NearLink joins hosts that stand in one town.
-var NearLink = wan.Link{Mbit: 1000, RoundTrip: 2 * time.Millisecond}
+// NearLink joins hosts that stand in one town. TCP goes on at the old rate for a while after a link
+// got thin. From a higher rate it would lose so much that heartbeats fail too.
+var NearLink = wan.Link{Mbit: 100, RoundTrip: 2 * time.Millisecond}
 
 // Host is the machine of one server. One goroutine calls its methods.
 type Host struct {

@@ -38,7 +38,7 @@ func TestAPauseIsTheTimeWithoutACommitAtAnyServer(t *testing.T) {
 		began, isOn := time.Now(), false
 		f := Fault{set: func(_ *Host, on bool) error { isOn = on; return nil }}
 		s := pausingService{began.Add(time.Second), began.Add(5 * time.Second)}
-		e := fixture.Must(f.Begin(s, make(Hosts, 3), 0))(t)
+		e := fixture.Must(f.Begin(s, make(Hosts, 3), 0, 0))(t)
 		for _, want := range []struct {
 			at, pause time.Duration
 			lasts     bool
