@@ -32,7 +32,8 @@ func (r sectionRun) printSickNodes(w io.Writer) (err error) {
 	if err := buildPeers("etcd"); err != nil {
 		return err
 	}
-	if err := wan.Isolate(); err != nil { // it runs this section anew, without the machine's network
+	// This runs the section anew, without the machine's network.
+	if err := wan.Isolate(); err != nil {
 		return err
 	}
 	dir, err := os.MkdirTemp("", "concordat-sick-")

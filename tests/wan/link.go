@@ -19,8 +19,8 @@ type Link struct {
 	// Loss is the share of packets that are lost in each direction, and 1 cuts the site off.
 	// Between two sites the greater share holds.
 	Loss float64
-	// MTU is the size of the largest IP packet that passes, in each direction. Larger ones are lost,
-	// and nobody is told. 0 is any size.
+	// MTU is the size of the largest IP packet that passes, in each direction. Larger ones are
+	// lost without notice. 0 is any size.
 	MTU int
 }
 

@@ -56,7 +56,7 @@ type Options struct {
 	// Sites, unless nil, gives each node a site with this Link. The process must be attached.
 	Sites *wan.Net
 	Link  wan.Link
-	// Hosts, unless nil, has a host for each node, in place of a new site. The service must be Bare.
+	// Hosts, unless nil, has a host for each node, in place of a new site. It needs Bare.
 	Hosts sick.Hosts
 }
 

@@ -14,8 +14,8 @@ type Service interface {
 	Read(ctx context.Context, server int) error
 }
 
-// The load of an episode. Small requests begin at their intervals whether earlier ones have ended or not,
-// so one that hangs at the sick server does not hide that others commit.
+// The load of an episode. Small requests begin at their intervals whether earlier ones have ended
+// or not, so one that hangs at the sick server does not hide that others commit.
 const (
 	smallInterval, smallSize = 100 * time.Millisecond, 256
 	largeInterval, largeSize = time.Second, 900_000

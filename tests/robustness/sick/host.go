@@ -1,5 +1,5 @@
 // Package sick gives each server a host that can fall ill while the server stays alive: its disks
-// freeze or slow down, nobody reads its log, its link loses large packets or gets thin, and its
+// freeze or slow down, its log is not read, its link loses large packets or gets thin, and its
 // processor starves. The faults are the kernel's own, so any program can run there. That needs
 // Linux and root. tests/robustness checks what a service does then, and tests/bench compares it
 // with etcd.
