@@ -42,7 +42,9 @@ func (q *callQueue) enter(ctx context.Context, limit time.Time) (time.Time, erro
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	if !limit.IsZero() {
-		go q.cancelAtLimit(ctx, cancel, limit)
+		// Most waits end before the limit, and so need no goroutine.
+		timer := time.AfterFunc(time.Until(limit), func() { q.cancelAtLimit(ctx, cancel, limit) })
+		defer timer.Stop()
 	}
 	select {
 	case q.slots <- struct{}{}:
@@ -54,7 +56,7 @@ func (q *callQueue) enter(ctx context.Context, limit time.Time) (time.Time, erro
 
 func (q *callQueue) cancelAtLimit(ctx context.Context, cancel context.CancelCauseFunc,
 	limit time.Time) {
-	for ; time.Now().Before(limit); limit = q.extend(limit) {
+	for limit = q.extend(limit); time.Now().Before(limit); limit = q.extend(limit) {
 		select {
 		case <-time.After(time.Until(limit)):
 		case <-ctx.Done():
