@@ -45,6 +45,10 @@ func runBatches(t *testing.T, programs []*program) {
 			return cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 		}
 		few, all := measure(fewCalls), measure(batchCalls)
+		if p.name == "go" { // its times are so short that other processes sway a single pair
+			all += measure(batchCalls)
+			few += measure(fewCalls)
+		}
 		ratio := all.Seconds() / few.Seconds()
 		t.Logf("%s: %.2f s of CPU at once, %.2f s with %d at a time: %.2f times",
 			p.name, all.Seconds(), few.Seconds(), fewCalls, ratio)
