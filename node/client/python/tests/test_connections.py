@@ -10,7 +10,7 @@ import socket
 import ssl
 import threading
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import ExitStack, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -151,6 +151,26 @@ def test_threads_queue_and_keep_their_connections(node: Server, ca: Path) -> Non
         node.release.set()
         assert list(results) == paths
     assert len(node.ports) == 30
+
+
+def test_a_busy_thread_does_not_overtake_the_queue(node: Server, ca: Path) -> None:
+    answered: list[str] = []
+
+    def read(*paths: str) -> None:
+        for path in paths:
+            answered.append(client.read(path).json()[0])
+
+    with (
+        ThreadPoolExecutor(2) as threads,
+        concordat.connect(node.url, ca, max_connections=1) as client,
+    ):
+        busy = threads.submit(read, "/app/hold", *50 * ["/app/again"])
+        node.wait_held(1)
+        queued = threads.submit(read, "/app/queued")
+        wait([queued], 1)  # until it queues
+        node.release.set()
+        wait([busy, queued])
+    assert answered.index("/app/queued") <= 1
 
 
 def test_tasks_queue_and_readers_take_no_slot(node: Server, ca: Path) -> None:

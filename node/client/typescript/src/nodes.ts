@@ -46,7 +46,7 @@ export class Nodes {
     let location: string | undefined;
     let redirects = 0;
     let pauses = 0;
-    const details: CallDetails = { cause: signal.reason };
+    const details: CallDetails = { cause: signal.reason, idempotencyKey: rules.idempotencyKey };
     while (!signal.aborted) {
       const url = location ?? `${this.#origins[index]}${path}`;
       const { step, result, cause } = await this.#attempt(url, call);

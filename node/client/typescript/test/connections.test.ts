@@ -48,6 +48,20 @@ test("close ends the calls that run and those that queue", async (t) => {
   assert.equal(node.sockets.length, 1);
 });
 
+test("a call that ends in the queue keeps its key", async (t) => {
+  const node = await mockNode(t, service, unlessHeld);
+  const client = connect(node.url, service.cert, {}, { maxConnections: 1 });
+  const running = nameOf(client.submit("POST", "/app/hold"));
+  await until(() => node.requests.length === 1);
+  // Without it, a program that repeats with the error's key would make a new write.
+  await assert.rejects(client.submit("POST", "/app/x", 1, { idempotencyKey: "k", timeout: 1 }), {
+    name: "NotRunError",
+    idempotencyKey: "k",
+  });
+  client.close();
+  await running;
+});
+
 test("a cancelled call counts against its node, and leaves its slot", async (t) => {
   const [silent, healthy] = [await mockNode(t, service, () => {}), await mockNode(t, service, ok)];
   const client = connect([silent.url, healthy.url], service.cert, {}, { maxConnections: 1 });

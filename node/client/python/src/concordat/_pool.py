@@ -10,7 +10,7 @@ import os
 import socket
 import threading
 import time
-from collections import defaultdict, deque
+from collections import OrderedDict, defaultdict, deque
 from collections.abc import Callable, Iterator
 from contextlib import aclosing, closing, contextmanager, suppress
 from dataclasses import dataclass
@@ -104,19 +104,32 @@ class SyncPool(_Pool[httpx.HTTPTransport]):
     def __init__(self, session: Session, size: int) -> None:
         tls, proxy = session.tls, session.proxy
         super().__init__(lambda: httpx.HTTPTransport(verify=tls, proxy=proxy, limits=_LIMITS))
-        self._slots = threading.Semaphore(size)
+        # A Semaphore keeps no order: a thread that calls in a loop would starve those that wait.
+        self._free_slots = size
+        self._queue: OrderedDict[threading.Event, None] = OrderedDict()
         self._closing = threading.Event()
 
     @contextmanager
     def slot(self, deadline: Deadline) -> Iterator[None]:
         """Wait for a slot. The block runs without one if the program's timeout is over."""
         seconds = min(deadline.left(), threading.TIMEOUT_MAX) if deadline.is_total else None
-        has_slot = self._slots.acquire(timeout=seconds)
+        turn = threading.Event()
         try:
+            with self._lock:
+                self._queue[turn] = None
+                self._admit()
+            turn.wait(0 if self.is_closed else seconds)
             yield
         finally:
-            if has_slot:
-                self._slots.release()
+            with self._lock:
+                self._queue.pop(turn, None)
+                self._free_slots += turn.is_set()
+                self._admit()
+
+    def _admit(self) -> None:
+        while self._free_slots > 0 and self._queue:
+            self._free_slots -= 1
+            self._queue.popitem(last=False)[0].set()
 
     def pause(self, seconds: float) -> None:
         self._closing.wait(seconds)
@@ -152,7 +165,9 @@ class SyncPool(_Pool[httpx.HTTPTransport]):
             with suppress(OSError):
                 socket.socket.shutdown(stream.get_extra_info("socket"), socket.SHUT_RDWR)
         self._closing.set()
-        self._slots.release()  # each queued call ends, and hands this slot on
+        with self._lock:
+            for turn in self._queue:
+                turn.set()
         while idle := self._pop_expired():
             idle.transport.close()
 
