@@ -25,7 +25,7 @@ http {
 		listen %s ssl; ssl_certificate nginx.pem; ssl_certificate_key nginx.pem;
 		location / {
 			proxy_pass https://nodes; proxy_ssl_protocols TLSv1.3; proxy_buffer_size 4k;
-			proxy_http_version 1.1; proxy_set_header Connection "";
+			proxy_http_version 1.1; proxy_set_header Connection ""; proxy_next_upstream off;
 		}
 	}
 }`
