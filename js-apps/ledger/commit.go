@@ -32,9 +32,9 @@ func checkOutcome(id ledger.TxID, status string, waits bool) error {
 	const rolledBack = "Transaction %s was rolled back in an election: send the request again."
 	switch {
 	case status == "Invalid" && waits:
-		return app.Errorf(http.StatusServiceUnavailable, codeRolledBack, rolledBack, id)
+		return app.Unavailable(codeRolledBack, rolledBack, id)
 	case status == "Invalid":
-		return app.Errorf(http.StatusServiceUnavailable, app.CodeTransactionInvalid, rolledBack, id)
+		return app.Unavailable(app.CodeTransactionInvalid, rolledBack, id)
 	case status != stateCommitted && waits:
 		return app.Errorf(http.StatusGatewayTimeout, codeCommitTimeout,
 			"Transaction %s did not commit within %v, and may still commit: ask for its status.",

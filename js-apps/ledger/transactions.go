@@ -91,7 +91,7 @@ func currentEntry(c *app.Ctx, in collectionRequest) (*entryView, error) {
 	}
 	view, ok := c.ViewAt(seqno)
 	if !ok {
-		return nil, app.Errorf(http.StatusServiceUnavailable, app.CodeTransactionInvalid,
+		return nil, app.Unavailable(app.CodeTransactionInvalid,
 			"The entry was rolled back in an election: ask again.")
 	}
 	return new(e.view(collection, ledger.TxID{View: view, Seqno: seqno})), nil

@@ -41,7 +41,7 @@ func readEntry(c *app.Ctx) (e entry, err error) {
 }
 
 func (e entry) errNotCommitted() error {
-	return app.Errorf(http.StatusServiceUnavailable, codeNotCommitted,
+	return app.Unavailable(codeNotCommitted,
 		"Transaction %s is not committed yet: ask again.", e.id)
 }
 

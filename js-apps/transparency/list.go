@@ -7,7 +7,6 @@ import (
 	"encoding/hex"
 	"hash/crc32"
 	"math"
-	"net/http"
 	"strconv"
 	"time"
 
@@ -170,6 +169,6 @@ func errNotIndexed(c *app.Ctx, l listing) error {
 	if err != nil {
 		return err
 	}
-	return app.Errorf(http.StatusServiceUnavailable, codeNotIndexed,
+	return app.Unavailable(codeNotIndexed,
 		"This node's index has reached seqno %d of %d: ask again.", through, l.last)
 }

@@ -84,7 +84,7 @@ func finishRegistration(c *app.Ctx, id ledger.TxID) error {
 	}
 	past, ready, err := c.At(id, receiptTimeout)
 	if e, ok := errors.AsType[*app.Error](err); ok && e.Code == app.CodeTransactionInvalid {
-		return app.Errorf(http.StatusServiceUnavailable, codeRolledBack,
+		return app.Unavailable(codeRolledBack,
 			"The registration %s was lost in an election: send the statement again.", id)
 	}
 	if err != nil || !ready { // it is written, so an error would make the client repeat it

@@ -28,6 +28,12 @@ func Errorf(status int, code, format string, args ...any) *Error {
 	return frontend.Errorf(status, code, format, args...)
 }
 
+// Unavailable makes a 503 that means "ask again". Any other error of a handler is a refusal, which
+// the client libraries do not retry.
+func Unavailable(code, format string, args ...any) *Error {
+	return frontend.Unavailable(code, format, args...)
+}
+
 // ErrAnswered means that a typed handler has answered itself, with Ctx.Respond, Ctx.Text or
 // Ctx.JSON. Its output is then ignored.
 var ErrAnswered = errors.New("the handler has answered itself")

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"concordat/ledger"
+	"concordat/node/http/server"
 	"concordat/tests/fixture"
 )
 
@@ -75,4 +76,17 @@ func TestAValueOfTheQueryAddsNoParameter(t *testing.T) {
 	})
 	_, body := w.call("GET", "/a?name=a%26tags%3Dx", "")
 	fixture.Equal(t, body, `{"Name":"a&tags=x","Tags":null}`)
+}
+
+func TestOnlyUnavailableIsNoRefusal(t *testing.T) {
+	w := newTestServer(t, func(a *App) error {
+		a.Handle("POST", "/closed", func(*Ctx) error { return Errorf(503, "Closed", "no") }, open)
+		a.Handle("POST", "/later", func(*Ctx) error { return Unavailable("Later", "ask") }, open)
+		return nil
+	})
+	for path, want := range map[string]server.Effect{"/closed": server.WroteNothing, "/later": ""} {
+		r := w.send("POST", path, "", server.HeaderAttempt, "a")
+		fixture.Equal(t, r.Status, 503, path)
+		fixture.Equal(t, r.Effect, want, path)
+	}
 }

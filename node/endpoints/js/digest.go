@@ -51,7 +51,7 @@ func (a *App) DigestEndpoint() frontend.Endpoint {
 		Verb: http.MethodGet, Path: "/app", Mode: frontend.ReadOnly, Hidden: true,
 		Handler: func(c *frontend.Context) error {
 			if c.Tx() == nil {
-				return frontend.Errorf(http.StatusServiceUnavailable, frontend.CodeInternalError,
+				return frontend.Unavailable(frontend.CodeInternalError,
 					"This node has not joined a service yet: ask another one.")
 			}
 			return c.JSON(a.identifyApp(c))

@@ -4,9 +4,11 @@ package founding
 
 import (
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"concordat/governance/history"
 	"concordat/governance/tables"
@@ -69,14 +71,20 @@ func FindFingerprint(ctx context.Context, from source, told string) (cert []byte
 // FindCertified returns the first service in a ledger that an authority has certified, nil if there
 // is none. An audit leads from that service to the present, also past a new authority.
 func FindCertified(ctx context.Context, from source, authorityPEM []byte) (cert []byte, err error) {
-	authority, err := keys.ParseCertPEM(authorityPEM)
-	if err != nil || !keys.IsAuthority(authority) {
+	trusted, err := keys.ParseCertsPEM(authorityPEM)
+	authorities := slices.DeleteFunc(trusted, func(c *x509.Certificate) bool {
+		return !keys.IsAuthority(c)
+	})
+	if len(authorities) == 0 {
 		return nil, err
 	}
 	_, err = findEntry(ctx, from, func(e *ledger.Entry) (bool, error) {
 		row, _ := decodeCell(e.Public.Writes, tables.Authority) // a bad row certifies nothing
-		if service := keys.CertifiedService([]byte(row.ServiceCert), authority); service != nil {
-			cert = keys.CertPEM(service.Raw)
+		for _, authority := range authorities {
+			service := keys.CertifiedService([]byte(row.ServiceCert), authority)
+			if service != nil {
+				cert = keys.CertPEM(service.Raw)
+			}
 		}
 		return cert != nil, nil
 	})

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"concordat/ledger/keys"
 	"concordat/node/attest"
 	"concordat/node/attest/pin"
 	"concordat/node/client"
@@ -46,10 +47,13 @@ func (f *Folder) Settle(p *Present, at *Addresses, seeds []string) error {
 }
 
 // TrustedCert returns the certificate of the service that the folder has verified, or of its
-// authority. It is nil if there is none.
-func (f *Folder) TrustedCert() []byte {
+// authority, with any others in the same file. It is nil if there is none.
+func (f *Folder) TrustedCert() (bundle []byte) {
 	text, _ := readFile(f.Profile.ServiceCert)
-	return firstCert(string(text))
+	for _, one := range keys.SplitCertsPEM(text) {
+		bundle = append(bundle, firstCert(string(one))...)
+	}
+	return bundle
 }
 
 // settleNode tells the node all addresses, since any one of them may be down at its first start.

@@ -2,6 +2,7 @@ package operate
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -274,11 +275,15 @@ func checkCertificate(m *Machine, name string, checkExpiry bool, report reportFu
 		report(Fault, "%v: name the file of a certificate that this process can read", err)
 		return
 	}
-	cert, err := keys.ParseCertPEM(text)
+	certs, err := keys.ParseCertsPEM(text)
 	if err != nil {
 		report(Fault, "%s: %v: get the certificate again from its owner", name, err)
 		return
 	}
+	// A file may keep the certificates that were replaced.
+	cert := slices.MaxFunc(certs, func(a, b *x509.Certificate) int {
+		return a.NotAfter.Compare(b.NotAfter)
+	})
 	now, until := m.Now(), cert.NotAfter.UTC().Format(time.RFC3339)
 	switch left := cert.NotAfter.Sub(now); {
 	case cert.NotBefore.After(now.Add(clockTolerance)):

@@ -268,3 +268,15 @@ func withBoundName(resolved string) func(*Machine, *config.Node) {
 		}
 	}
 }
+
+func TestAReplacedCertificateBesideThePresentOneIsNoProblem(t *testing.T) {
+	m := healthyMachine(t)
+	present := fixture.Must(m.ReadBounded("service.pem"))(t)
+	expired := pki.Service(t, keys.ValidForDays(now.AddDate(-1, 0, 0), 90)).PEM
+	m.ReadBounded = func(string) ([]byte, error) { return append(expired, present...), nil }
+	var states []State
+	checkCertificate(m, "service.pem", true, func(s State, _ string, _ ...any) {
+		states = append(states, s)
+	})
+	fixture.SlicesEqual(t, states, []State{OK})
+}

@@ -118,7 +118,7 @@ func (a app) runPlan(ctx context.Context, f *planFlags, dirs []string) error {
 		return err
 	}
 	o.Progress = a.progressPrinter()
-	p, err := surveyUnderEach(ctx, dirs, o)
+	p, err := surveyUnderEach(ctx, dirs, o, []byte(o.ServiceText))
 	if err != nil {
 		return err
 	}
@@ -133,13 +133,15 @@ func (a app) runPlan(ctx context.Context, f *planFlags, dirs []string) error {
 	return nil
 }
 
-// surveyUnderEach surveys the copies under each certificate of ServiceText. The plan is the first
-// of those whose best copy reaches farthest.
-func surveyUnderEach(ctx context.Context, dirs []string,
-	o recoveryplan.Options) (best *recoveryplan.Plan, err error) {
-	for _, text := range keys.SplitCertsPEM([]byte(o.ServiceText)) {
-		o.Service, _ = keys.ParseCertPEM(text) // nil for none; loadOptions has read them
-		o.ServiceText = string(text)
+// surveyUnderEach surveys the copies under each trusted certificate. The plan is the first of those
+// whose best copy reaches farthest. A ServiceText is replaced by the certificate at hand.
+func surveyUnderEach(ctx context.Context, dirs []string, o recoveryplan.Options,
+	trusted []byte) (best *recoveryplan.Plan, err error) {
+	for _, text := range keys.SplitCertsPEM(trusted) {
+		o.Service, _ = keys.ParseCertPEM(text) // nil for none; the caller has read them
+		if o.ServiceText != "" {
+			o.ServiceText = string(text)
+		}
 		p, err := recoveryplan.Survey(ctx, dirs, o)
 		if err != nil {
 			return nil, err

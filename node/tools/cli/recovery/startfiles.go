@@ -82,11 +82,12 @@ func (s *start) prepareLedger(ctx context.Context, o recoveryplan.Options) error
 	for _, root := range roots {
 		o.Roots = append(o.Roots, root.WithCheckpoints(nil))
 	}
-	if o.Service, err = keys.ParseCertPEM(s.folder.TrustedCert()); err != nil {
+	trusted := s.folder.TrustedCert()
+	if _, err := keys.ParseCertsPEM(trusted); err != nil {
 		return err
 	}
 	o.Progress = s.progressPrinter()
-	plan, err := recoveryplan.Survey(ctx, dirs, o)
+	plan, err := surveyUnderEach(ctx, dirs, o, trusted)
 	if err != nil {
 		return err
 	}
