@@ -18,7 +18,6 @@ import (
 func refuseIfNodeIsGone(tx *kv.Tx, text, reason string) error {
 	var proposal struct {
 		Actions []struct {
-			Name string `json:"name"`
 			Args struct {
 				NodeID string `json:"node_id"`
 			} `json:"args"`
@@ -28,9 +27,7 @@ func refuseIfNodeIsGone(tx *kv.Tx, text, reason string) error {
 	for _, a := range proposal.Actions {
 		id := action.PlainID(a.Args.NodeID)
 		row, known, err := tables.Nodes.Get(tx, id)
-		// The exception of set_node_data does not name the node.
-		isCause := strings.Contains(reason, id) || a.Name == "set_node_data" && !known
-		if id == "" || err != nil || !isCause {
+		if id == "" || err != nil || !strings.Contains(reason, id) {
 			continue
 		}
 		if !known {
