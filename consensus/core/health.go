@@ -45,14 +45,16 @@ type peerHealth struct {
 	report health.Report // the peer's own word; it stands while the peer is silent
 	// For how long the peer has got none of this node's bytes, and this node none of the peer's.
 	outboundAge, inboundAge time.Duration
-	// notices counts those of the peer, which has none if it is of release 0.4.0. noticeAge is the
-	// real time since the last one, by noticesAtTick and noticeAt.
-	notices, noticesAtTick uint64
-	noticeAt, noticeAge    time.Duration
+	// The peer's notices, and its responses to pings. One of release 0.4.0 has neither.
+	notices, pongs health.Silence
+	pongLinkAge    time.Duration // as the last response showed it
 	// Fields of a leader: the committed entries that the peer lacks, and what follows from them.
 	lag     health.Backlog
 	finding health.Stall
 }
+
+// isTalking reports whether the peer's notices come, which they do each second.
+func (p *peerHealth) isTalking(timeout time.Duration) bool { return p.notices.Age() <= timeout*3/4 }
 
 // linkAge returns for how long the link has been stuck in either direction. Requests that backups
 // forward need the way to the leader as much as entries need the way back.
@@ -79,7 +81,8 @@ func (c *Core) ObserveAges(ages health.Ages) { c.health.observed = ages }
 // ObserveLink records for how long a peer that answers has got none of the bytes sent to it.
 func (c *Core) ObserveLink(peer uint64, age time.Duration) {
 	if p := c.health.peers[peer]; p != nil {
-		p.outboundAge = age
+		p.pongLinkAge = age
+		p.pongs.Break()
 	}
 }
 
@@ -87,7 +90,8 @@ func (c *Core) ObserveLink(peer uint64, age time.Duration) {
 func (c *Core) ObserveNotice(peer uint64, n health.Notice) {
 	if p := c.health.peers[peer]; p != nil {
 		p.report = n.Own
-		p.inboundAge, p.notices = n.LinkAge, p.notices+1
+		p.inboundAge = n.LinkAge
+		p.notices.Break()
 	}
 	if peer == c.leader {
 		c.health.finding = n.Finding
@@ -130,7 +134,7 @@ func (c *Core) reportOn(id uint64) health.Report {
 	}
 	r := p.report
 	r.Stall = r.Stall.Or(p.finding)
-	r.Probation = r.Probation || p.noticeAge > c.cfg.StallTimeout*3/4
+	r.Probation = r.Probation || !p.isTalking(c.cfg.StallTimeout)
 	return r
 }
 
@@ -170,7 +174,7 @@ func (c *Core) tickHealth(now time.Duration) {
 	h, timeout := &c.health, c.cfg.StallTimeout
 	step, tickAge := h.clock.Tick(now, timeout)
 	c.trackPeers()
-	c.ageNotices(now)
+	c.ageLinks(now)
 	ages := c.measureOwnWork()
 	ages[health.Processor] = tickAge
 	for part := range ages {
@@ -202,16 +206,18 @@ func (c *Core) trackPeers() {
 	}
 }
 
-// ageNotices goes by the real time, since the ticks of a starved node make old words look new. The
-// word of a silent peer on its link expires.
-func (c *Core) ageNotices(now time.Duration) {
+// ageLinks goes by the real time, since the ticks of a starved node make old words look new. A link
+// is stuck only while the peer's notices come: otherwise that node is simply silent. If only its
+// responses to pings end, even the connection for small messages is lost.
+func (c *Core) ageLinks(now time.Duration) {
 	for _, p := range c.health.peers {
-		if p.notices != p.noticesAtTick || p.notices == 0 {
-			p.noticesAtTick, p.noticeAt = p.notices, now
+		p.notices.Tick(now)
+		if !p.isTalking(c.cfg.StallTimeout) {
+			p.pongLinkAge, p.inboundAge = 0, 0
+			p.pongs.Break() // a peer that comes back gets the whole timeout
 		}
-		if p.noticeAge = now - p.noticeAt; p.noticeAge > c.cfg.StallTimeout {
-			p.inboundAge = 0
-		}
+		p.pongs.Tick(now)
+		p.outboundAge = p.pongLinkAge + p.pongs.Age()
 	}
 }
 

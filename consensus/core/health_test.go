@@ -246,6 +246,35 @@ func TestAStuckLinkIsBlamedOnTheRightEnd(t *testing.T) {
 	n.expectStall(2, 3, 0)
 }
 
+// A burst of small messages can make a large packet, and a new connection needs one too.
+func TestAPrimaryGivesWayAlsoWithoutItsUrgentConnectionToOnePeer(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.pass(1)
+	primary := n.nodes[1].core
+	primary.ObserveLink(2, 0)
+	n.cut[[2]uint64{1, 2}] = true
+	for i := range stallTicks + 5*ElectionTick {
+		primary.ObserveLink(3, time.Duration(i)*100*time.Millisecond)
+		n.pass(1)
+	}
+	if l := n.leader(); l != 2 && l != 3 {
+		t.Errorf("node %d leads", l)
+	}
+}
+
+func TestDeadPeersAreNoStuckLink(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.pass(1)
+	n.nodes[1].core.ObserveLink(2, time.Second)
+	n.nodes[1].core.ObserveLink(3, time.Second)
+	n.partitionNode(1)
+	n.pass(2 * stallTicks)
+	n.expectStall(1, 1, 0)
+	clear(n.cut)
+	n.pass(ElectionTick) // their notices come before their responses
+	n.expectStall(1, 1, 0)
+}
+
 func TestAPrimaryThatNoForwardedRequestReachesGivesWay(t *testing.T) {
 	n := nodesAfterFirstWrite(t, 3, nil)
 	n.pass(1)

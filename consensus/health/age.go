@@ -34,6 +34,27 @@ func (b *Backlog) Observe(now time.Duration, requested, done uint64) time.Durati
 	return now - b.samples[0].at
 }
 
+// Silence has the time since a kind of message last came, as of the last tick. It is zero before
+// the first message.
+type Silence struct {
+	hasBegun, isBroken bool
+	since, age         time.Duration
+}
+
+// Break records a message.
+func (s *Silence) Break() { s.hasBegun, s.isBroken = true, true }
+
+// Tick brings the age up to date.
+func (s *Silence) Tick(now time.Duration) {
+	if s.isBroken || !s.hasBegun {
+		s.isBroken, s.since = false, now
+	}
+	s.age = max(now-s.since, 0)
+}
+
+// Age returns the length of the silence.
+func (s *Silence) Age() time.Duration { return s.age }
+
 // Clock is the time by which work ages. It advances at each tick, by at most a fourth of the
 // timeout. So a process that was paused once does not find all its work overdue.
 type Clock struct {

@@ -151,7 +151,7 @@ type Config struct {
 	// trip to that node. It must not block for long.
 	RoundTrip func(to uint64, d time.Duration)
 	// LinkAge, if set, is called after each response to a ping, with the time for which that node
-	// has got none of the bytes of the bulk connection. It gets 0 when the responses end.
+	// has got none of the bytes of the bulk connection.
 	LinkAge func(to uint64, age time.Duration)
 	// Notice, if set, returns a few bytes that a ping carries to a node. OnNotice gets them there.
 	// Neither may block for long.

@@ -74,7 +74,9 @@ func (s *queueSender) recordProgress(pong []byte) {
 		return
 	}
 	k.observe(binary.LittleEndian.Uint64(pong), time.Now(), 2*q.m.limits.Ping)
-	q.reportLinkAge(k.age)
+	if report := q.m.cfg.LinkAge; report != nil {
+		report(q.to.RaftID, k.age)
+	}
 	switch {
 	case k.idlePings == 0:
 	case k.idlePings%redialAfterPings == 0:
@@ -84,12 +86,6 @@ func (s *queueSender) recordProgress(pong []byte) {
 		case q.sibling.probe <- struct{}{}:
 		default: // the last probe has not left
 		}
-	}
-}
-
-func (q *sendQueue) reportLinkAge(age time.Duration) {
-	if report := q.m.cfg.LinkAge; report != nil {
-		report(q.to.RaftID, age)
 	}
 }
 

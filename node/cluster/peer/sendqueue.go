@@ -196,9 +196,6 @@ func (q *sendQueue) sendOver(ctx context.Context, link *admittedConn) error {
 	err := p.sendLoop(ctx)
 	_ = link.conn.Close()
 	<-p.readerDone
-	if q.purpose == purposeUrgent {
-		q.reportLinkAge(0)
-	}
 	if p.readErr != nil && (errors.Is(err, errPeerClosed) || errors.Is(err, net.ErrClosed)) {
 		err = p.readErr // it names the cause
 	}
