@@ -123,6 +123,12 @@ func TestRehearsalFindsFailures(t *testing.T) {
 	if r, stderr, code := rehearse(t, s.dir, other.cert()); code != 4 || r.outcomes() != "failed" {
 		t.Errorf("another service: exit code %d, %+v\n%s", code, r, stderr)
 	}
+	both := filepath.Join(t.TempDir(), "both.pem")
+	fixture.Write(t, both,
+		slices.Concat(fixture.File(t, other.cert()), []byte("\n"), fixture.File(t, s.cert())))
+	if r, stderr, code := rehearse(t, s.dir, both); code != 0 {
+		t.Errorf("the second certificate of a file: exit code %d, %+v\n%s", code, r, stderr)
+	}
 
 	keys := t.TempDir()
 	for _, m := range []string{"member0", "member1", "member2"} {

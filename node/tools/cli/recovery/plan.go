@@ -83,10 +83,11 @@ func (f *planFlags) loadOptions() (o recoveryplan.Options, err error) {
 	if err != nil {
 		return o, fmt.Errorf("the service's certificate: %w", cmdutil.UsageIfMalformed(err))
 	}
-	if _, err = keys.ParseCertsPEM(text); err != nil {
+	certs, err := keys.ParseCertsPEM(text)
+	if err != nil {
 		return o, fmt.Errorf("the service's certificate: %s: %w", f.serviceCert, err)
 	}
-	o.ServiceText = string(text)
+	o.Service, o.ServiceText = certs[0], string(text) // surveyUnderEach also tries the others
 	return o, nil
 }
 
@@ -118,7 +119,7 @@ func (a app) runPlan(ctx context.Context, f *planFlags, dirs []string) error {
 		return err
 	}
 	o.Progress = a.progressPrinter()
-	p, err := surveyUnderEach(ctx, dirs, o, []byte(o.ServiceText))
+	p, err := surveyUnderEach(ctx, dirs, &o, []byte(o.ServiceText))
 	if err != nil {
 		return err
 	}
@@ -134,9 +135,10 @@ func (a app) runPlan(ctx context.Context, f *planFlags, dirs []string) error {
 }
 
 // surveyUnderEach surveys the copies under each trusted certificate. The plan is the first of those
-// whose best copy reaches farthest. A ServiceText is replaced by the certificate at hand.
-func surveyUnderEach(ctx context.Context, dirs []string, o recoveryplan.Options,
+// whose best copy reaches farthest, and chosen is left with its certificate.
+func surveyUnderEach(ctx context.Context, dirs []string, chosen *recoveryplan.Options,
 	trusted []byte) (best *recoveryplan.Plan, err error) {
+	o := *chosen
 	for _, text := range keys.SplitCertsPEM(trusted) {
 		o.Service, _ = keys.ParseCertPEM(text) // nil for none; the caller has read them
 		if o.ServiceText != "" {
@@ -148,7 +150,7 @@ func surveyUnderEach(ctx context.Context, dirs []string, o recoveryplan.Options,
 		}
 		if best == nil || p.Best != nil &&
 			(best.Best == nil || p.Best.LastSigned.Seqno > best.Best.LastSigned.Seqno) {
-			best = p
+			best, *chosen = p, o
 		}
 	}
 	return best, nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"concordat/ledger/keys"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/recoveryplan"
 )
@@ -65,6 +66,11 @@ func (a app) runRehearsal(ctx context.Context, f *rehearseFlags, dir string) err
 		return err
 	}
 	o.Survey.Progress = a.progressPrinter()
+	if trusted := []byte(o.Survey.ServiceText); len(keys.SplitCertsPEM(trusted)) > 1 {
+		if _, err := surveyUnderEach(ctx, []string{dir}, &o.Survey, trusted); err != nil {
+			return err
+		}
+	}
 	for _, name := range f.members {
 		m, err := f.loadMember(name)
 		if err != nil {

@@ -87,7 +87,7 @@ func (s *start) prepareLedger(ctx context.Context, o recoveryplan.Options) error
 		return err
 	}
 	o.Progress = s.progressPrinter()
-	plan, err := surveyUnderEach(ctx, dirs, o, trusted)
+	plan, err := surveyUnderEach(ctx, dirs, &o, trusted)
 	if err != nil {
 		return err
 	}
