@@ -165,6 +165,7 @@ func (c *Client) At(url string) *Client {
 		http: c.http, transport: c.transport, maxBodyBytes: c.maxBodyBytes, cert: c.cert,
 		caller: c.caller, progress: c.progress,
 		queue: c.queue, repliers: c.repliers, failures: c.failures,
+		running: runningCalls{parent: &c.running},
 	}
 	one.addURL(url)
 	return one
@@ -192,7 +193,7 @@ func (c *Client) useTransport(transport *http.Transport, timeout time.Duration) 
 }
 
 // Close ends the running and queued calls of Submit, Read, Pages and Events, and idle connections.
-// The client may be used again.
+// That includes the calls of clients that its At has made. The client may be used again.
 func (c *Client) Close() {
 	c.running.endAll()
 	c.http.CloseIdleConnections()

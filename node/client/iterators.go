@@ -136,7 +136,7 @@ func (c *Client) Events(ctx context.Context, path,
 		for cursor := after; ; {
 			page, err := c.awaitEvents(ctx, path, cursor)
 			if err != nil {
-				if closed.Err() == nil {
+				if !closed.isClosed() {
 					yield(PrivateEvent{}, err)
 				}
 				return

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -86,16 +87,28 @@ type runningCalls struct {
 	mu     sync.Mutex
 	closed context.Context // nil until a call begins
 	close  context.CancelFunc
+	// parent is that of the client whose At made this one. Its Close ends these calls too.
+	parent *runningCalls
 }
 
-// untilClose returns a context that the next Close ends.
-func (r *runningCalls) untilClose() context.Context {
+// closeSignals has a context for each client whose Close ends a call.
+type closeSignals []context.Context
+
+func (s closeSignals) isClosed() bool {
+	return slices.ContainsFunc(s, func(closed context.Context) bool { return closed.Err() != nil })
+}
+
+// untilClose returns the contexts that the next Close ends.
+func (r *runningCalls) untilClose() closeSignals {
+	if r == nil {
+		return nil
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.closed == nil {
 		r.closed, r.close = context.WithCancel(context.Background())
 	}
-	return r.closed
+	return append(r.parent.untilClose(), r.closed)
 }
 
 func (r *runningCalls) endAll() {
@@ -107,15 +120,20 @@ func (r *runningCalls) endAll() {
 	}
 }
 
-// endWith returns a context that also ends with closed, and then has the cause ErrClosed.
-func endWith(ctx, closed context.Context) (context.Context, func()) {
+// endWith returns a context that also ends with a signal, and then has the cause ErrClosed.
+func endWith(ctx context.Context, signals closeSignals) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	stop := context.AfterFunc(closed, func() { cancel(ErrClosed) })
-	if closed.Err() != nil {
+	stops := make([]func() bool, len(signals))
+	for i, closed := range signals {
+		stops[i] = context.AfterFunc(closed, func() { cancel(ErrClosed) })
+	}
+	if signals.isClosed() {
 		cancel(ErrClosed) // at once, and not from another goroutine
 	}
 	return ctx, func() {
-		stop()
+		for _, stop := range stops {
+			stop()
+		}
 		cancel(nil)
 	}
 }

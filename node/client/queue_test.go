@@ -99,6 +99,30 @@ func TestCloseEndsRunningAndQueuedCalls(t *testing.T) {
 	})
 }
 
+func TestCloseEndsTheCallsOfClientsForOneNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mockClient(t, hang)
+		url := (*c.urls.Load())[0]
+		first, second := c.At(url), c.At(url)
+		ended := make(chan *Client, 3)
+		for _, caller := range []*Client{c, first, second} {
+			go func() {
+				_, err := caller.Read(t.Context(), "/app/slow")
+				fixture.Equal(t, errors.Is(err, ErrClosed), true, err)
+				ended <- caller
+			}()
+		}
+		synctest.Wait()
+		first.Close()
+		synctest.Wait()
+		fixture.Equal(t, len(ended), 1, "such a client ends only its own calls")
+		fixture.Equal(t, <-ended == first, true)
+		c.Close()
+		synctest.Wait()
+		fixture.Equal(t, len(ended), 2)
+	})
+}
+
 // A program repeats a write with what its last error has. Without the key that would be a new one.
 func TestACallThatEndsInTheQueueKeepsKeyAndBody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
