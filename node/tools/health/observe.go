@@ -16,6 +16,7 @@ import (
 	"concordat/governance/certs"
 	"concordat/governance/organisation"
 	"concordat/governance/tables"
+	"concordat/ledger/base/retry"
 	"concordat/ledger/base/silence"
 	"concordat/node/client"
 	"concordat/node/recovery/readiness"
@@ -140,6 +141,8 @@ const (
 	requestTimeout = 10 * time.Second
 	// lagTimeout is for the first request that needs the primary.
 	lagTimeout = 5 * time.Second
+	// recheckInterval is the time after which that request is repeated while the others last.
+	recheckInterval = 3 * time.Second
 	// graceTimeout is the whole time for what cannot change the verdict: the other addresses once a
 	// working node has answered, and the details once a node is known to be stuck.
 	graceTimeout = 3 * time.Second
@@ -247,7 +250,10 @@ func (s source) fetchVerified(ctx context.Context) error {
 		defer c.Close()
 		probes.Go(func() { work, workErr = probeNodes(ctx, c) })
 	}
-	err := s.fetchDetails(ctx, s.client)
+	err := s.fetchLag(ctx, s.client)
+	if err == nil {
+		err = s.fetchDetailsWhileWell(ctx)
+	}
 	if e, ok := errors.AsType[*client.ServiceError](err); ok &&
 		e.Status == http.StatusGatewayTimeout { // of a request that was forwarded
 		s.IsPrimarySilent = true
@@ -365,18 +371,55 @@ func (f *Facts) fetchLag(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
-// fetchDetails asks a verified node for the rest.
-func (f *Facts) fetchDetails(ctx context.Context, c *client.Client) (err error) {
-	if err := f.fetchLag(ctx, c); err != nil {
+// isUnwell reports whether the verdict is bad already, whatever the details are.
+func (f *Facts) isUnwell() bool { return len(f.listStalls()) > 0 || f.Commits.areLate() }
+
+// fetchDetailsWhileWell gives the details as long as they need on a slow link. But the service may
+// fall ill meanwhile, and make each of them slow. So the primary is asked again at intervals, and
+// its bad news ends the wait.
+func (s source) fetchDetailsWhileWell(ctx context.Context) error {
+	if s.isUnwell() {
+		ctx, cancel := context.WithTimeout(ctx, graceTimeout)
+		defer cancel()
+		return s.fetchDetails(ctx, s.client)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	news := make(chan *Facts)
+	go func() {
+		bad := s.awaitBadLag(ctx)
+		cancel()
+		news <- bad
+	}()
+	err := s.fetchDetails(ctx, s.client)
+	cancel()
+	bad := <-news
+	if bad == nil || err == nil {
 		return err
 	}
+	if s.IsPrimarySilent = bad.IsPrimarySilent; bad.Fault == nil {
+		s.Progress, s.Commits, s.Unreachable = bad.Progress, bad.Commits, bad.Unreachable
+	}
+	return cmp.Or(bad.Fault, err)
+}
+
+// awaitBadLag returns the first response of the primary that fails or shows a sick service. It
+// returns nil when ctx ends.
+func (s source) awaitBadLag(ctx context.Context) *Facts {
+	c := s.connectAnew()
+	defer c.Close()
+	for retry.Sleep(ctx, recheckInterval) == nil {
+		f := &Facts{}
+		if f.Fault = f.fetchLag(ctx, c); ctx.Err() == nil && (f.IsPrimarySilent || f.isUnwell()) {
+			return f
+		}
+	}
+	return nil
+}
+
+// fetchDetails asks a verified node for the rest.
+func (f *Facts) fetchDetails(ctx context.Context, c *client.Client) (err error) {
 	ctx, timer := silence.WithTimeout(ctx, requestTimeout)
 	defer timer.Stop()
-	if len(f.listStalls()) > 0 || f.Commits.areLate() {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, graceTimeout)
-		defer cancel()
-	}
 	err = c.GetJSON(ctx, "/node/network/vacant_seats", &f.Seating)
 	if err != nil && !client.NotThere(err) {
 		return err

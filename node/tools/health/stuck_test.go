@@ -242,6 +242,30 @@ func TestAStallOutranksTheDetailsThatItHoldsUp(t *testing.T) {
 	fixture.Contains(t, s.Service, "open, but alice's node aaaaaaaa… is stuck (flush)")
 }
 
+// The details trickle in for ever, as over a link that has become thin since the first response.
+func TestAStallThatBeginsDuringTheDetailsEndsThem(t *testing.T) {
+	t.Parallel()
+	var isSick atomic.Bool
+	well, sick := serveNode(bob, nil), serveNode(bob, map[string]string{
+		"/node/network/lag": `{"nodes":[{"node_id":"` + alice + `","status":"Trusted",
+			"last_received_ms":0,"stalled":{"part":"disk","disables":true}}]}`,
+	})
+	s := observeNodes(t, func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path == "/node/network/vacant_seats":
+			for isSick.Store(true); r.Context().Err() == nil; time.Sleep(100 * time.Millisecond) {
+				fmt.Fprint(w, " ")
+				w.(http.Flusher).Flush()
+			}
+		case isSick.Load():
+			sick(w, r)
+		default:
+			well(w, r)
+		}
+	})
+	fixture.Contains(t, s.Service, "alice's node aaaaaaaa… is stuck (disk)")
+}
+
 func TestAnElectionBetweenTwoRequestsBlamesNobody(t *testing.T) {
 	var hasElected atomic.Bool
 	node := serveNode(bob, nil)
