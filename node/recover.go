@@ -47,7 +47,7 @@ func (r *recoveryStarter) prepareRecovery() error {
 	if err != nil {
 		return err
 	}
-	previous, err := keys.ParseCertPEM(text)
+	named, err := keys.ParseCertsPEM(text)
 	if err != nil {
 		return fmt.Errorf("%s: %s: %w: name the certificate of the service whose ledger is recovered", what, c.PreviousIdentity, err)
 	}
@@ -55,7 +55,9 @@ func (r *recoveryStarter) prepareRecovery() error {
 	if err != nil {
 		return err
 	}
-	start, err := r.makeSuccessor(previous)
+	start, err := r.makeSuccessor(recovery.ChoosePrevious(named,
+		r.opts.resolvePath(r.opts.Config.Ledger.Directory), r.opts.archiveDirs(),
+		r.opts.snapshotDirs()))
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"concordat/ledger/snapshot"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 	"concordat/tests/fixture/ports"
 )
 
@@ -33,7 +34,9 @@ func TestFromASnapshotAlone(t *testing.T) {
 		t.Fatalf("%s is from before the rekey", left)
 	}
 
-	n := s.Recover(drill.NodeFiles{Snapshots: filepath.Dir(left)})
+	n := s.Recover(drill.NodeFiles{
+		Snapshots: filepath.Dir(left), Identity: append(pki.Host(t, "other", nil).PEM, s.Cert...),
+	})
 	fixture.Contains(t, n.Log(), "everything after it is lost")
 	fixture.Fails(t, s.TryPass(n, drill.Action{
 		Name: "set_recovery_threshold", Args: map[string]any{"recovery_threshold": 1},

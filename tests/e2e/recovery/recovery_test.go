@@ -16,13 +16,17 @@ import (
 func TestTwoDisasterRecoveries(t *testing.T) {
 	s := newConsortium(t, 2, "", "", "")
 	openService(s, 3)
+	var identities []byte // an operator's file keeps all, the oldest first
 	for round := range 2 {
 		s.WriteValues(s.Leader(), 25)
 		survivor := s.Live()[round] // the second time a node that started from a snapshot
 		survivor.WaitWholeLedger()
 		s.KillAll()
 
-		n := s.Recover(survivor.Files())
+		files := survivor.Files()
+		identities = append(identities, s.Cert...)
+		files.Identity = identities
+		n := s.Recover(files)
 		if status, count := n.Status(); status != "Recovering" || count != round+1 {
 			t.Errorf("the service is %s after %d recoveries", status, count)
 		}
