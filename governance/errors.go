@@ -30,6 +30,7 @@ const (
 	AlreadyRecovering         Code = "NodeAlreadyRecovering"
 	TooManyOpen               Code = "TooManyOpenProposals" // CCF has no such limit
 	NodeNotFound              Code = "NodeNotFound"         // CCF has an InternalError
+	FeatureNotSupported       Code = "FeatureNotSupported"  // CCF has no list of features
 )
 
 // ErrSecretsUnavailable is wrapped by errors of Node.Recover that are not the fault of the shares.

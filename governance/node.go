@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"concordat/governance/features"
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
 	"concordat/ledger"
@@ -33,6 +34,8 @@ type Node struct {
 	// Unseal starts the recovery without shares, with a secret that this machine sealed for itself.
 	// If it fails it has written nothing. Nil: nothing was sealed.
 	Unseal func(tx *kv.Tx) error
+	// Releases tells what the nodes support. Nil: proposals are not checked against that.
+	Releases *features.Releases
 	// RestrictActions, if set, wraps the node's actions that the constitution reaches.
 	RestrictActions func(*kv.Tx, api.NodeActions) api.NodeActions
 	Rand            io.Reader

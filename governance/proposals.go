@@ -231,15 +231,20 @@ func (e *Engine) callResolve(ctx context.Context, tx *kv.Tx, p *Proposal, text s
 // besides tables.
 func (e *Engine) callApply(ctx context.Context, tx *kv.Tx, p *Proposal, text string,
 	node api.NodeActions) error {
+	gaps := e.Node.Releases.Gaps(tx)
 	_, err := e.callConstitution(ctx, tx, "apply", []any{text, p.ID}, node)
 	if s, ok := asScriptError(err); ok {
 		return cmp.Or(refuseIfNodeIsGone(tx, text, failureReason(s)),
 			constitutionError("Failed to apply(): "+failureReason(s), s.Trace))
 	}
-	if err == nil {
-		tables.RemoveEndedSeats(tx)
+	if err != nil {
+		return err
 	}
-	return err
+	tables.RemoveEndedSeats(tx)
+	if why := e.Node.Releases.NewGap(tx, gaps); why != "" {
+		return newRefusal(FeatureNotSupported, "This proposal waits for the nodes: %s, which the service would use. This request was not recorded: repeat it when that seat has a newer program, and see `concordat upgrade plan`.", why)
+	}
+	return nil
 }
 
 // checkAppliedWrites returns an error if an accepted proposal wrote rows that the service could not

@@ -5,6 +5,7 @@ import (
 
 	"concordat/consensus"
 	"concordat/governance"
+	"concordat/governance/features"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/keys"
@@ -196,8 +197,9 @@ func (n *Node) buildNodeInfo() (tables.NodeInfo, error) {
 	}
 	ev := n.id.evidence
 	info := tables.NodeInfo{
-		CertificateSigningRequest: string(n.id.csr), CodeDigest: membership.CodeDigest(n.id.claims),
-		EncryptionPubKey: string(encryption), NodeData: data,
+		CertificateSigningRequest: features.Own(n.opts.Version).Declare(n.id.csr),
+		CodeDigest:                membership.CodeDigest(n.id.claims),
+		EncryptionPubKey:          string(encryption), NodeData: data,
 		PublicKey: string(n.id.node.PublicPEM()),
 		QuoteInfo: tables.QuoteInfo{
 			Endorsements: ev.Endorsements, Format: tables.QuoteFormat(ev.Format), Quote: ev.Quote,

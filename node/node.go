@@ -231,6 +231,7 @@ func (n *Node) initComponents() (err error) {
 	if n.cluster, err = cluster.New(n.clusterConfig()); err != nil {
 		return err
 	}
+	n.gov.Releases = n.cluster.Releases()
 	n.recovery.Cluster = n.cluster
 	n.readiness = n.newReadinessMonitor()
 	if err := n.wireEndpoints(); err != nil {
@@ -325,12 +326,14 @@ func (n *Node) startServers() error {
 
 // listenToPeers accepts the connections of other nodes.
 func (n *Node) listenToPeers() {
+	n.cluster.UseAgreedClock(n.endpoints.Scheduler.Clock.Now)
 	n.cluster.Listen(n.peer, cluster.Backends{
 		Frontend: n.endpoints, Disks: n.disks, TokenKeys: n.endpoints.TokenKeys,
 		Origin: n.recovery.ServePeer, Readiness: func() any { return n.readiness.PeerReport() },
 		Clock: func() any { return n.endpoints.Scheduler.Clock.Reading() },
 	})
 	n.goBackground(n.cluster.WatchCertificates)
+	n.goBackground(n.cluster.LearnReleases)
 }
 
 // reportFatal records the first reason why the node cannot go on, for Failed.

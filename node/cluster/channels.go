@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"concordat/consensus"
 	"concordat/consensus/channel"
+	"concordat/governance/features"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/node/attest"
@@ -27,6 +29,9 @@ type Channels struct {
 	changed chan struct{}
 	// stopping is set once this node was told to stop. Its responses to pings say so.
 	stopping atomic.Bool
+	// releases are those of the nodes that declare no features.
+	releases  features.Releases
+	agreedNow func() (time.Time, error) // see UseAgreedClock
 
 	mu   sync.Mutex
 	list []peer.Address // the nodes that get messages

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"encoding/json"
+	"time"
 
 	"concordat/consensus/channel"
 	"concordat/node/cluster/peer"
@@ -20,6 +21,10 @@ func (n *Nodes) VoterIDs() (ids []string) {
 	}
 	return ids
 }
+
+// UseAgreedClock takes the clock that a majority of the voters confirms, which FetchClock feeds. It
+// must be called before Run.
+func (c *Channels) UseAgreedClock(now func() (time.Time, error)) { c.agreedNow = now }
 
 // FetchClock asks a node for its clock, for package scheduler. One of an earlier release leaves
 // the reading as it is.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"concordat/governance/features"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
@@ -34,6 +35,8 @@ type Service struct {
 	// CaughtUp reports whether a node has enough of the ledger to vote at once. Nil: every node
 	// has.
 	CaughtUp func(nodeID string) bool
+	// Releases tells what nodes support. Nil: no node is checked against that.
+	Releases *features.Releases
 }
 
 // JoinHandler decides on requests to join. It is safe for concurrent use.
@@ -134,7 +137,7 @@ func (c *joinAttempt) trustsWithoutVote() bool {
 // it needs no vote, until it has fetched a long ledger. A node that lacks a seat needs a vote.
 func (c *joinAttempt) mustWait(row *tables.NodeInfo) bool {
 	return !c.trustsWithoutVote() || c.local.CaughtUp != nil && !c.local.CaughtUp(c.id) ||
-		c.lacksSeat(row)
+		c.lacksSeat(row) || c.local.Releases.SeatRefusal(c.tx, row) != ""
 }
 
 // respondIfKnown answers a node that has a row. It returns nil for one that has to be added.

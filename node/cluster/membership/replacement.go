@@ -1,12 +1,14 @@
 package membership
 
 import (
+	"cmp"
 	"encoding/pem"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"concordat/governance/features"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/kv"
@@ -31,6 +33,10 @@ type Observation struct {
 	Age time.Duration
 	// JoinVerifier verifies the evidence of nodes that want to join, Joined that of nodes that did.
 	JoinVerifier, PeerVerifier attest.Verifier
+	// Releases tells what nodes support. Nil: no node is checked against that.
+	Releases *features.Releases
+	// AgreedNow returns the time that a majority of the voters confirms.
+	AgreedNow func() (time.Time, error)
 
 	// ineligible is set by chooseReplacement: why each node that waits does not get the seat of a
 	// dead one.
@@ -106,17 +112,27 @@ func (s *Observation) chooseReplacement(tx *kv.Tx) (c *seatChange, why string, e
 	return nil, x.uncoveredReason(dead), nil
 }
 
-// isCandidate reports whether a node waits and is ready.
-func (x *replacementSearch) isCandidate(id string) bool {
+// isWaiting reports whether a node waits and is ready.
+func (x *replacementSearch) isWaiting(id string) bool {
 	return x.rows[id].Status == tables.NodePending && x.Ready(id)
+}
+
+// isCandidate reports whether a node waits, is ready, and has the features in use.
+func (x *replacementSearch) isCandidate(id string) bool {
+	return x.isWaiting(id) && x.featureRefusal(id) == ""
+}
+
+func (x *replacementSearch) featureRefusal(id string) string {
+	row := x.rows[id]
+	return x.Releases.SeatRefusal(x.tx, &row)
 }
 
 // recordReasons notes a reason for each node that waits and is ready.
 func (x *replacementSearch) recordReasons(why func(id string) string) {
 	x.ineligible = map[string]string{}
 	for _, id := range x.ids {
-		if x.isCandidate(id) {
-			x.ineligible[id] = why(id)
+		if x.isWaiting(id) {
+			x.ineligible[id] = cmp.Or(x.featureRefusal(id), why(id))
 		}
 	}
 }

@@ -86,11 +86,12 @@ func (k *Replacer) Check(ctx context.Context) {
 		k.ineligible.Store(nil)
 		return
 	}
+	// This comes first, so that it sees the last old node in its seat.
+	if err := k.advanceUpgrade(); err != nil {
+		k.logOnce("the upgrade cannot go on yet: trying again", "err", err.Error())
+	}
 	if err := k.replaceOne(ctx); err != nil && ctx.Err() == nil {
 		k.logOnce("a dead node cannot be replaced yet: trying again", "err", err.Error())
-	}
-	if err := k.finishUpgrade(); err != nil {
-		k.logOnce("the old code cannot be dropped yet: trying again", "err", err.Error())
 	}
 }
 

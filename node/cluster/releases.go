@@ -1,0 +1,77 @@
+// releases.go finds out the release of nodes that declare no features, by the calls that they know.
+
+package cluster
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"concordat/node/cluster/membership"
+	"concordat/governance/features"
+	"concordat/governance/tables"
+	"concordat/ledger/base/retry"
+	"concordat/node/cluster/peer"
+)
+
+// releaseInterval is the time between two looks for nodes of an unknown release.
+const releaseInterval = 500 * time.Millisecond
+
+// firstCalls has, newest first, a harmless call that each release was the first to serve.
+var firstCalls = []struct {
+	release string
+	kind    peer.Kind
+}{
+	{features.Release4, peer.KindDialBack}, // without an address it dials nothing
+	{features.Release3, peer.KindPing},
+	{features.Release2, peer.KindFreeSpace},
+}
+
+// Releases returns what this node knows of nodes that declare no features.
+func (c *Channels) Releases() *features.Releases { return &c.releases }
+
+// LearnReleases asks until ctx ends. Backups ask too, because the node that an upgrade restarts
+// last is the primary.
+func (c *Cluster) LearnReleases(ctx context.Context) {
+	retry.Every(ctx, releaseInterval, func(ctx context.Context) {
+		if c.cfg.Ledger() == nil || c.cfg.Recovery.Unproven() {
+			return
+		}
+		for _, m := range c.Members().Members {
+			// The dial of a node that does not run would hold up the others.
+			if m.Row.Status == tables.NodeRetired || c.releases.Support(&m.Row).Version != "" ||
+				!c.IsRunning(m.ID) {
+				continue
+			}
+			if release := c.askRelease(ctx, &m); release != "" {
+				c.releases.Learn(&m.Row, release)
+			}
+		}
+	})
+}
+
+// askRelease returns "" if the node does not tell.
+func (c *Cluster) askRelease(ctx context.Context, m *membership.Member) string {
+	ctx, cancel := context.WithTimeout(ctx, joinerProbeTimeout)
+	defer cancel()
+	address := peer.Address{NodeID: m.ID, Address: m.Address}
+	return findRelease(func(kind peer.Kind) error {
+		_, err := c.manager.CallOnce(ctx, address, kind, nil)
+		return err
+	})
+}
+
+func findRelease(call func(peer.Kind) error) string {
+	for _, first := range firstCalls {
+		err := call(first.kind)
+		if err == nil {
+			return first.release
+		}
+		remote, ok := errors.AsType[*peer.RemoteError](err)
+		if !ok || !strings.Contains(remote.Text, "are not served here") { // all releases say so
+			return ""
+		}
+	}
+	return features.Release1
+}
