@@ -43,7 +43,7 @@ func TestSummarize(t *testing.T) {
 		{func(f *Facts) { f.Progress = append(f.Progress, alive) }, None, "4 of 4 alive, 1 failure left"},
 		{func(f *Facts) { f.Progress[0].SilentMillis = new(int64(10_000)) }, NotReady, "open, but 1 node is silent\n2 of 3 alive, 0 failures left"},
 		{func(f *Facts) { f.Progress[0].SilentMillis = nil }, NotReady, "2 of 3 alive"},
-		{func(f *Facts) { f.Unreachable = unreachable }, None, "left; node b… stays Pending, because no"},
+		{func(f *Facts) { f.Unreachable = unreachable }, Notice, "left; node b… stays Pending, because no"},
 		{func(f *Facts) {
 			f.Network.Status, f.Unreachable = tables.ServiceOpening, unreachable
 		}, NotReady, "not open yet: node b… stays Pending"},

@@ -126,6 +126,7 @@ func Summarize(f *Facts, now time.Time) *Summary {
 	s.noteRecovery(f)
 	s.listDuties(f)
 	s.listTasks(f)
+	s.noteWarnings(f, describeExpiringUsers(f, now) != "")
 	s.nameOwners(f)
 	if s.Well = s.Severity == None; s.Well {
 		s.Service += ", and all is well"

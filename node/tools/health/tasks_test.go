@@ -54,10 +54,10 @@ func TestStatusSaysWhoMustDoWhat(t *testing.T) {
 			"bob's node bbbbbbbb… would get no seat", "set_node_replacement --with b0`", Notice,
 		}, {
 			func(f *Facts) { f.Organisations[1] = organisation.Organisation{Name: "bob"} },
-			"all is well", "`concordat gov record`", None,
+			"something is left to do", "`concordat gov record`", Notice,
 		}, {
 			func(f *Facts) { f.Progress[1].Status, f.Progress[1].WaitsBecause = "Pending", "why" },
-			"all is well", "bob's node bbbbbbbb… gets no seat, because why", None,
+			"something is left to do", "bob's node bbbbbbbb… gets no seat, because why", Notice,
 		},
 	} {
 		f := &Facts{Network: &Network{Status: tables.ServiceOpen, Primary: "a"}}
