@@ -10,11 +10,14 @@ import (
 	"concordat/governance/tables"
 )
 
+// KeysReplaced is the code of the warning that a member's name would pass to other keys.
+const KeysReplaced = "KeysReplaced"
+
 // namedIdentity is a member or a user.
 type namedIdentity struct{ kind, id, name string }
 
 // warnOfLookalikeNames warns of a new member or user whose name looks like that of another one,
-// even of one whom the same proposal removes.
+// even of one whom the same proposal removes. The very name of such a member is a change of keys.
 func (c *stateComparison) warnOfLookalikeNames() {
 	if len(c.writtenKeys(tables.MembersCerts))+len(c.writtenKeys(tables.UsersCerts)) == 0 {
 		return
@@ -36,6 +39,11 @@ func (c *stateComparison) warnOfLookalikeNames() {
 		case !taken:
 			first[confusableSkeleton(p.name)] = p
 		case p.kind == "user" && c.accountOf(other.id) == c.accountOf(p.id): // a renewal
+		case c.replacesMember(p, other):
+			c.warn(KeysReplaced,
+				"Whoever has the new keys would act as %s, in place of member %s. Nothing proves a name: have %[1]s confirm the new card over a second channel.",
+				action.FormatName(p.name), action.NameWithID("", other.id))
+			first[confusableSkeleton(p.name)] = p // only one can take the place
 		case other.id != p.id && p.name != "":
 			c.warn(NameTaken,
 				"The name of %s %s looks like that of %s %s, who has another certificate. Nothing proves a name: compare the ids.",
@@ -43,6 +51,13 @@ func (c *stateComparison) warnOfLookalikeNames() {
 				action.NameWithID(other.name, other.id))
 		}
 	}
+}
+
+// replacesMember reports whether a new member has the very name of one who leaves.
+func (c *stateComparison) replacesMember(added, other namedIdentity) bool {
+	_, stays := c.rowAfter(tables.MembersCerts, other.id)
+	return added.kind == "member" && other.kind == "member" && !stays &&
+		added.name == other.name && added.name != ""
 }
 
 // accountOf returns the account that a certificate has after the proposal.
