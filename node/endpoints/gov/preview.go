@@ -55,7 +55,7 @@ func (h *Handlers) previewEndpoints() []frontend.Endpoint {
 	stored.Forwarding = frontend.ForwardNever
 	signature := readEndpoint(proposals+"/{proposalId}/signature", h.getSignature)
 	signature.Forwarding = frontend.ForwardNever
-	history := readEndpoint(proposals+"/{proposalId}/history", getHistory)
+	history := readEndpoint(proposals+"/{proposalId}/history", h.getHistory)
 	return []frontend.Endpoint{draft, stored, signature, history}
 }
 
@@ -317,9 +317,9 @@ type proposalEvent struct {
 	seqno     ledger.Seqno
 }
 
-// getHistory returns when a proposal was made and voted on, as far as the newest state says. A
-// ballot is listed until its member signs something else.
-func getHistory(c *frontend.Context) error {
+// getHistory returns when a proposal was made and voted on. The newest state has a ballot's time
+// until its member signs something else. Then it is listed if findBallots finds it.
+func (h *Handlers) getHistory(c *frontend.Context) error {
 	id, err := proposalParam(c)
 	if err != nil {
 		return err
@@ -340,12 +340,17 @@ func getHistory(c *frontend.Context) error {
 	note(tables.ProposalsTable, id, proposalEvent{
 		What: "proposed", MemberID: p.Info.ProposerID, CreatedAt: proposedAt(tx, id),
 	})
+	var earlier []string
 	for voter := range p.Info.Ballots {
-		if at, ok := votedAt(tx, voter, id); ok {
+		envelope, _, _ := tables.CoseHistory.Get(tx, voter) // without a row there is no time
+		if at, ok := votedAt(envelope, id); ok {
 			note(tables.CoseHistoryTable, voter,
 				proposalEvent{What: "voted", MemberID: voter, CreatedAt: &at})
+		} else {
+			earlier = append(earlier, voter)
 		}
 	}
+	events = append(events, h.findBallots(c, id, earlier)...)
 	if p.Info.State != tables.Open {
 		note(tables.ProposalsInfoTable, id, proposalEvent{
 			What: strings.ToLower(string(p.Info.State)),
@@ -374,12 +379,8 @@ func proposedAt(tx *kv.Tx, id string) (at *uint64) {
 	return at
 }
 
-// votedAt returns when a member signed its ballot, if it signed nothing since.
-func votedAt(tx *kv.Tx, voter, id string) (uint64, bool) {
-	envelope, ok, err := tables.CoseHistory.Get(tx, voter)
-	if err != nil || !ok {
-		return 0, false
-	}
+// votedAt returns when a request was signed, if it is a ballot for a proposal.
+func votedAt(envelope []byte, id string) (uint64, bool) {
 	m, err := cose.ParseGov(envelope)
 	if err != nil || m.Type != cose.TypeBallot || m.ProposalID != id {
 		return 0, false

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"slices"
 	"time"
 
 	"concordat/governance"
@@ -89,6 +90,46 @@ func (h *Handlers) findSignature(ctx context.Context, p *governance.Proposal,
 	})
 	signed.Root = hex.EncodeToString(root[:])
 	return signed, err
+}
+
+// Limits of the search for the ballots of one proposal: entries, and time.
+const (
+	maxBallotSearch     = 1000
+	ballotSearchTimeout = time.Second
+)
+
+// findBallots looks in the ledger for the ballots of voters. It reads the proposal's last change,
+// which is the newest ballot, and then the entries that follow the proposal.
+func (h *Handlers) findBallots(c *frontend.Context, id string,
+	voters []string) (events []proposalEvent) {
+	first, _ := c.Tx().Map(tables.ProposalsTable).Version([]byte(id))
+	last, _ := c.Tx().Map(tables.ProposalsInfoTable).Version([]byte(id))
+	ctx, cancel := context.WithTimeout(c.Ctx, ballotSearchTimeout)
+	defer cancel()
+	for i := ledger.Seqno(0); first+i < last && i < maxBallotSearch; i++ {
+		seqno := first + i
+		if i == 0 {
+			seqno = last
+		}
+		if len(voters) == 0 || h.storedLedger == nil || ctx.Err() != nil {
+			break
+		}
+		if seqno > c.Ledger().Committed().Seqno {
+			continue
+		}
+		writes, _ := h.storedLedger.Stored(ctx, seqno) // a node may lack a part of the ledger
+		voters = slices.DeleteFunc(voters, func(voter string) bool {
+			var envelope []byte
+			_ = json.Unmarshal(writtenValue(writes, tables.CoseHistoryTable, voter), &envelope)
+			at, found := votedAt(envelope, id)
+			if found {
+				cast := ledger.TxID{View: viewAt(c.Ledger().ViewHistory(), seqno), Seqno: seqno}
+				events = append(events, proposalEvent{"voted", voter, cast.String(), &at, seqno})
+			}
+			return found
+		})
+	}
+	return events
 }
 
 // writtenValue returns the value that a transaction gave a row, nil if it gave none.
