@@ -71,6 +71,14 @@ func (c *Core) reliefSuccessor() uint64 {
 	if !stall.Disables() {
 		return 0
 	}
+	// Raft counts ticks until it deposes a leader that hears no quorum, and a starved node has few.
+	// Its heartbeats would keep the others from an election meanwhile.
+	if stall.Part == health.Processor && !c.isQuorum(func(id uint64) bool {
+		p := h.peers[id]
+		return p == nil || p.messages.Age() <= c.cfg.StallTimeout
+	}) {
+		return c.longestLog(func(r health.Report) bool { return !r.Stall.Disables() })
+	}
 	// Disks that are equally slow stall one after the other. So the others must have shown that
 	// theirs are faster.
 	if stall.Part == health.Disk && c.log.stableTo < c.log.lastIndex() &&

@@ -48,6 +48,8 @@ type peerHealth struct {
 	// The peer's notices, and its responses to pings. One of release 0.4.0 has neither.
 	notices, pongs health.Silence
 	pongLinkAge    time.Duration // as the last response showed it
+	// messages are the peer's messages of raft. Their silence goes by the health clock.
+	messages health.Silence
 	// Fields of a leader: the committed entries that the peer lacks, and what follows from them.
 	lag     health.Backlog
 	finding health.Stall
@@ -175,6 +177,7 @@ func (c *Core) tickHealth(now time.Duration) {
 	step, tickAge := h.clock.Tick(now, timeout)
 	c.trackPeers()
 	c.ageLinks(now)
+	c.ageMessages()
 	ages := c.measureOwnWork()
 	ages[health.Processor] = tickAge
 	for part := range ages {
@@ -218,6 +221,16 @@ func (c *Core) ageLinks(now time.Duration) {
 		}
 		p.pongs.Tick(now)
 		p.outboundAge = p.pongLinkAge + p.pongs.Age()
+	}
+}
+
+// ageMessages finds for how long each peer has sent no message of raft.
+func (c *Core) ageMessages() {
+	for id, p := range c.health.peers {
+		if c.ticks-c.lastHeard[id] <= 1 {
+			p.messages.Break()
+		}
+		p.messages.Tick(c.health.clock.Now)
 	}
 }
 
