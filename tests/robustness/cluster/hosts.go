@@ -60,7 +60,15 @@ func (u Users) Put(ctx context.Context, node int, path string, size int) error {
 		value[i] = 'a' + rand.N[byte](26)
 	}
 	header := http.Header{"Content-Type": {"text/plain"}, "X-Concordat-Wait": {"committed;timeout=20s"}}
-	return answerError(u[node].Do(ctx, http.MethodPut, path, header, value))
+	for {
+		err := answerError(u[node].Do(ctx, http.MethodPut, path, header, value))
+		// After an election a node refuses one request on each older connection, and closes it.
+		// The libraries repeat such a request too.
+		if e, ok := errors.AsType[*client.ServiceError](err); !ok ||
+			e.Code != "SessionConsistencyLost" {
+			return err
+		}
+	}
 }
 
 // Read implements sick.Service.

@@ -53,12 +53,8 @@ func (f Fault) Begin(s Service, hosts Hosts, index, primary int) (*Episode, erro
 		write(ctx, turn%len(hosts), smallSize)
 	})
 	if f.needsBytes {
-		var writing sync.Mutex // one at a time, or their number alone would decide the pause
 		e.repeat(ctx, largeInterval, func(ctx context.Context, _ int) {
-			if writing.TryLock() {
-				defer writing.Unlock()
-				write(ctx, primary, largeSize)
-			}
+			write(ctx, primary, largeSize)
 		})
 	}
 	if f.needsLogLines {

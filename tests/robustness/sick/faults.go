@@ -19,7 +19,6 @@ type Fault struct {
 const (
 	slowDiskRate   = 100_000 // bytes a second
 	thinLinkMbit   = 1.8
-	thinLinkQueue  = time.Second // a short one would lose heartbeats too, which is another fault
 	largestPacket  = 1400
 	ethernetPacket = 1500
 	starvedQuota   = 5 * time.Millisecond // in each second
@@ -69,7 +68,7 @@ func (h *Host) loseLargePackets(on bool) error {
 func (h *Host) thinLink(on bool) error {
 	link := h.link
 	if on {
-		link.Mbit, link.Queue, link.MTU = thinLinkMbit, thinLinkQueue, ethernetPacket
+		link.Mbit, link.MTU = thinLinkMbit, ethernetPacket
 	}
 	return h.Site.SetLink(link)
 }
