@@ -18,6 +18,8 @@ hidden byte staysForOneApproval;
 hidden byte yieldsOnlyToWaiting;
 hidden byte ignoresLaterService;
 hidden byte staysWithoutPrimary;
+hidden byte joinsRetired;
+hidden byte followerKeysVote;
 hidden byte halfOpens;
 hidden byte certifiesUnattended;
 
@@ -28,6 +30,7 @@ hidden byte helpsUnlisted;
 hidden byte approvesBesidePrimary;
 hidden byte votesBesidePrimary;
 hidden byte oneOverrideForAll;
+hidden byte heedsRetired;
 hidden byte keepsSiblings;
 hidden byte verifiesWithoutQuorum;
 

@@ -30,6 +30,9 @@ inline localEvent() {
       printf("> a twin takes the address of node %d\n", n);
       ADD(originals[OWN], BIT(n)); stop(n)
     END
+  :: EVENT(partitions, !apart && OWN != NONE)
+      printf("> node %d is cut off\n", n); apart = BIT(n)
+    END
   :: EVENT(lies, CAN_BEGIN) printf("> answers are forged\n"); begin() END
   :: EVENT(recovers, CAN_BEGIN) printf("> Recover\n"); begin(); ADD(seatless, BIT(OWN)) END
   :: EVENT(rogues, CAN_BEGIN)
@@ -96,7 +99,8 @@ proctype events() {
 end:
   do
   :: atomic {
-      stops || oldDisks || lostDisks || oldFolders || twins || lies || recovers || rogues;
+      stops || oldDisks || lostDisks || oldFolders || twins || lies || recovers || rogues ||
+        partitions;
       select (n : 0 .. 2);
       if
       :: localEvent()
@@ -110,6 +114,13 @@ end:
       for (i : 0 .. SEATS - 1) { diskCopy[i] = disk[i]; memoryCopy[i] = memory[i] }
     END
   :: EVENT(repairs, fault) printf("> the fault ends\n"); fault = 0; faultAt = 0 END
+  :: EVENT(repairs, apart)
+      printf("> the partition ends\n"); apart = 0;
+      for (i : 0 .. SEATS - 1) { disk[i] = (HAS_PRIMARY(part[i]) -> ledger[part[i]] : disk[i]) }
+    END
+  :: EVENT(retirements, COMMITS(CURRENT))
+      printf("> a fourth node is retired\n"); commit(CURRENT, RETIREMENT); retiredRuns = true
+    END
   :: EVENT(writes, COMMITS(CURRENT)) printf("> a write is committed\n"); commit(CURRENT, WRITE) END
   :: EVENT(additions, COMMITS(CURRENT))
       printf("> members 3 and 4 are added\n"); commit(CURRENT, ADDITION)

@@ -9,7 +9,9 @@
   ((HAS(ledger[s], memory[m]) || ignoresMemory) && (HAS(BIT(s), noted[m]) || helpsTwice))
 #define MAY_HELP(s, accepted) ((!IN(s, unlisted) || helpsUnlisted) && \
   (CONTINUES(s) || (accepted) & ACCEPT_LOSS) && \
-  (!SEATS_WITH(SERVES_AT) || (accepted) & ACCEPT_FORK))
+  (!SEES_PRIMARY || (accepted) & ACCEPT_FORK))
+#define SEES_PRIMARY \
+  (!IN(m, deaf) && (SEATS_WITH(SERVES_AT) || BELIEVES_RETIRED(memory[m], heedsRetired)))
 
 #define VERIFIES(s) (ledger[s] > memory[m] && HAS(ledger[s], memory[m]) && FOLLOWER_RUNS && \
   IN(m, MEMBERS_OF(ledger[s] & ~REMOVAL)) && (IN(s, open | quorate) || verifiesWithoutQuorum))
@@ -17,6 +19,10 @@
   HAS(memory[m], ledger[s]) && MAY_HELP(s, approvesBesidePrimary * ACCEPT_FORK))
 #define VOTES(s) (byHand && IS_ASKED(s) && !IN(m, votes[s]) && \
   MAY_HELP(s, overrides | (votesBesidePrimary || overrides && oneOverrideForAll) * ACCEPT_FORK))
+
+/* A thief makes none of the follower's checks. Only those of the service are left. */
+#define THIEF_HELPS(s) (IS_ASKED(s) && !IN(m, approvals[s]) && !IN(s, unlisted) && \
+  (!IN(s, seatless) || followerKeysVote))
 
 /* A checkpoint stands until the member has verified that service's opening, or a sibling's. */
 #define IS_SIBLING(a, b) (SERVICE_OF(ledger[a] & (OPENING(a) - 1)) == \
@@ -37,7 +43,8 @@ inline verify(s) {
 }
 
 inline help(s) {
-  checkHelp(s);
+  checkHelp(s); ADD(unheard, ((IN(m, deaf) || apart) && SEATS_WITH(MAY_SERVE_AT)) << s);
+  REMOVE(deaf, BIT(m));
   ADD(noted[m], BIT(s)); ADD(unaware[s], HAS(ledger[s], memory[m]) << m)
 }
 
@@ -55,6 +62,10 @@ inline consider(seat) {
       ADD(overridden, !MAY_HELP(k, 0) << k);
       help(k); ADD(votes[k], BIT(m))
     END
+  :: STEP(IN(m, stolenKeys) && IS_FIRST_AT(seat) && THIEF_HELPS(part[seat]))
+      k = part[seat]; printf("> a thief signs for service %d as follower %d\n", k, m);
+      ADD(approvals[k], BIT(m)); noteGain(k)
+    END
   fi
 }
 
@@ -64,6 +75,7 @@ end:
   :: consider(0)
   :: consider(1)
   :: consider(2)
+  :: STEP(misses) printf("> member %d will miss an answer\n", m); misses--; ADD(deaf, BIT(m)) END
   :: STEP(originals[0] && VERIFIES(0)) verify(0) END  /* it reaches an original for a moment */
   od
 }
@@ -75,7 +87,8 @@ inline countChange(change) {
   former = MEMBERS_OF((countsPresentMembers -> committed : committed & (change - 1)));
   knowing = 0;
   for (k : 0 .. MEMBERS - 1) {
-    ADD(knowing, (memory[k] & change && (!noted[k] || countsDespiteApproval) &&
+    ADD(knowing, ((memory[k] & change && (!noted[k] || countsDespiteApproval) ||
+      IN(k, stolenKeys)) &&
       (IN(k, MEMBERS_OF(committed)) || countsRemovedMembers)) << k)
   }
   ADD(found, (2 * COUNT(knowing & former) + countsLessThanHalf >= COUNT(former) -> change : 0))

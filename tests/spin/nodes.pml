@@ -5,7 +5,8 @@
 #define IS_QUORUM(taken, l) IS_QUORUM_OF(taken, ALL_SEATS, VOTERS_OF(l))
 #define IS_STANDING(s) (IS_SUCCESSOR(s) && IN(s, quorate) && HAS_PRIMARY(s))
 
-#define REACHES(from, to) (!IN(to, off) && !SUFFERS(from, NO_WAY_OUT) && !SUFFERS(to, NO_WAY_IN))
+#define REACHES(from, to) (!IN(to, off) && !(apart & (BIT(from) | BIT(to))) && \
+  !SUFFERS(from, NO_WAY_OUT) && !SUFFERS(to, NO_WAY_IN))
 #define CONNECTS(o) (!SUFFERS(n, NO_CHANNEL) && !SUFFERS(o, NO_CHANNEL) && !IN(part[o], misdated))
 #define SAME_CLOCK(o) (ignoresClocks || !SUFFERS(n, WRONG_CLOCK) && !SUFFERS(o, WRONG_CLOCK))
 
@@ -66,6 +67,7 @@ inline decide() {
 
 inline decideWaiting() {
   if
+  :: BELIEVES_RETIRED(mine, joinsRetired)  /* it asks there in vain */
   :: offering -> DO(Join, 0)
   :: !mine || later || serving || standing || ahead && waitsWithoutLimit
   :: QUORUM_WITH(willing) && willing & hearing -> DO(Begin, COUNT(ahead))
@@ -101,12 +103,12 @@ inline decideRunning() {
 }
 
 /* commit is all of Raft: each node of the service stores the entry. A node that lags is one that
-   stopped earlier. */
+   stopped earlier, or is cut off. */
 inline commit(s, entries) {
   ADD(ledger[s], entries); ADD(committed, entries);
   for (i : 0 .. SEATS - 1) {
     if
-    :: IN(i, nodes[s]) -> disk[i] = ledger[s]
+    :: IN(i, nodes[s]) && (!IN(i, apart) || VOTERS(s) == apart) -> disk[i] = ledger[s]
     :: IN(i, originals[s] & ~nodes[s]) -> ADD(hiddenEntries[i], entries)
     :: else
     fi
@@ -180,7 +182,7 @@ inline leave(seat) {
 inline endSuccessor(s) {
   seated[s] = 0; approvals[s] = 0; votes[s] = 0; unaware[s] = 0;
   REMOVE(quorate, BIT(s)); REMOVE(unlisted, BIT(s)); REMOVE(misdated, BIT(s));
-  REMOVE(seatless, BIT(s)); REMOVE(overridden, BIT(s));
+  REMOVE(seatless, BIT(s)); REMOVE(overridden, BIT(s)); REMOVE(unheard, BIT(s));
   for (o : 0 .. SEATS - 1) {
     refused[o] = (refused[o] == s -> NONE : refused[o]);
     if

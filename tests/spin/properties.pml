@@ -2,7 +2,8 @@
    the protocol's rules. A violated assertion shows the name of its property. */
 
 hidden byte oneHistory, oneService, followersLoseNothing, disksLoseNothing, listedCodeOnly,
-  certifiedByMembers, noFormerMajority, noWrongClockLeads, twoOfThreeSuffice, attemptsEnd;
+  certifiedByMembers, noFormerMajority, noWrongClockLeads, twoOfThreeSuffice, attemptsEnd,
+  followerKeysOnlyApprove;
 
 #define CHECK(property, holds) property = (holds); assert(property)
 #define RISK(happened)         (!noRisks && (happened))
@@ -13,16 +14,19 @@ hidden int entry, lost, knowing, hiding, able;
 /* checkOpening judges a successor that the authority certifies. */
 inline checkOpening(s) {
   CHECK(certifiedByMembers, approvals[s] || votes[s]);
+  CHECK(followerKeysOnlyApprove, !IN(s, seatless) || votes[s]);
   CHECK(listedCodeOnly, !IN(s, unlisted));
-  CHECK(noFormerMajority, HAS(ledger[s], seen) || RISK(ACCEPTED(s, ACCEPT_LOSS) || forgetful));
+  CHECK(noFormerMajority, HAS(ledger[s], seen) ||
+    RISK(ACCEPTED(s, ACCEPT_LOSS) || forgetful || stolenKeys));
   for (k : 0 .. SERVICES - 1) {
     if
     :: IN(k, open) && !(ledger[s] & OPENING(k)) ->
       CHECK(oneHistory, RISK(ACCEPTED(s, ACCEPT_LOSS) || ACCEPTED(k, ACCEPT_LOSS) || forgetful ||
-        (ledger[s] ^ ledger[k]) & (ADDITION | REMOVAL) & ~seen));
+        stolenKeys || (ledger[s] ^ ledger[k]) & (ADDITION | REMOVAL) & ~seen));
       forked = true
-    :: ledger[s] & OPENING(k) && COMMITS(k) ->
-      CHECK(oneService, RISK(ACCEPTED(s, ACCEPT_FORK) || originals[k]));
+    :: ledger[s] & OPENING(k) && MAY_COMMIT(k) ->
+      CHECK(oneService,
+        RISK(ACCEPTED(s, ACCEPT_FORK) || originals[k] || IN(s, unheard & seatless)));
       forked = true
     :: else
     fi
@@ -40,16 +44,19 @@ inline checkLoss(s) {
   knowing = 0; hiding = 0;
   for (k : 0 .. MEMBERS - 1) { ADD(knowing, HAS(memory[k], entry) << k) }
   for (k : 0 .. SEATS - 1) { ADD(hiding, HAS(hiddenEntries[k], entry) << k) }
-  CHECK(followersLoseNothing, !HALF(knowing & ~unaware[s], MEMBERS_OF(ledger[s])));
+  CHECK(followersLoseNothing, !HALF(knowing & ~unaware[s] & ~stolenKeys, MEMBERS_OF(ledger[s])));
   CHECK(disksLoseNothing, RISK(hiding & seated[s] || IN(s, seatless)))
 }
 
-/* checkHelp judges an approval or a vote. */
-#define SERVES_AT(o) COMMITS(part[o])
-inline checkHelp(s) { CHECK(oneService, !SEATS_WITH(SERVES_AT) || RISK(ACCEPTED(s, ACCEPT_FORK))) }
+/* checkHelp judges an approval or a vote. What a missed answer does is judged at the opening. */
+#define SERVES_AT(o)    COMMITS(part[o])
+#define MAY_SERVE_AT(o) MAY_COMMIT(part[o])
+inline checkHelp(s) {
+  CHECK(oneService, !SEATS_WITH(SERVES_AT) || IN(m, deaf) || RISK(ACCEPTED(s, ACCEPT_FORK)))
+}
 
 /* The service is back if all sound nodes are in it, and it commits. */
-#define SOUND (ALL_SEATS & ~(fault & (OFF | WRONG_CLOCK | NO_CHANNEL) -> BIT(faultAt) : 0))
+#define SOUND (ALL_SEATS & ~apart & ~(fault & (OFF | WRONG_CLOCK | NO_CHANNEL) -> BIT(faultAt) : 0))
 #define IS_BACK_AT(o) (COMMITS(part[o]) && HAS(nodes[part[o]], SOUND))
 #define IS_BACK SEATS_WITH(IS_BACK_AT)
 

@@ -16,12 +16,16 @@ byte lostDisks;
 byte oldFolders;       /* a follower's folder is put back from its copy */
 byte twins;            /* a copy of a running node takes its address, and the original goes on */
 byte silences;         /* a node misses an answer in one poll */
+byte misses;           /* a member or follower misses the answers of a running service */
+byte partitions;       /* a running node is cut off from the others, until a repair */
+byte retirements;      /* the write retires a fourth node, which goes on naming a primary */
 byte lies;             /* forged answers make a node begin a successor */
 byte rogues;           /* unlisted code begins a successor, and makes its other nodes up */
 byte recovers;         /* an operator starts a node with command.type Recover */
 
 hidden byte byHand;     /* members run `recover approve` */
 hidden byte overrides;  /* ... with this set of overrides, where it refuses */
+hidden byte stolenKeys; /* the set of members whose followers' keys a thief has */
 hidden byte unattended; /* members have voted for unattended_recovery */
 hidden byte faults;     /* the set of lasting faults to draw from */
 hidden byte deadline;   /* the service is back after so many turns of 15 s; 0: no time passes */
@@ -63,6 +67,7 @@ hidden byte size[32];
 /* A ledger is a set of entries. A successor has a higher index than the service that it continues,
    so the greater number is the better position. 0 is no ledger. */
 #define WRITE             1
+#define RETIREMENT        WRITE
 #define ADDITION          2
 #define REMOVAL           4
 #define TAIL              8
@@ -87,15 +92,20 @@ byte quorate;                  /* it has a quorum of seats */
 byte seatless;                 /* Recover began it */
 
 #define VOTERS(s)       (ledger[s] & THIRD_VOTER(s) -> ALL_SEATS : seated[s])
-#define HAS_PRIMARY(s)  (MOST(nodes[s], VOTERS(s)) || IN(s, unlisted))
+#define CAN_AGREE(set, s) \
+  (MOST((set) & ~apart, VOTERS(s)) || VOTERS(s) == ((set) & apart) && apart)
+#define HAS_PRIMARY(s)  (CAN_AGREE(nodes[s], s) || IN(s, unlisted))
 #define SERVES(s)       (IN(s, open) && HAS_PRIMARY(s))
-#define COMMITS(s)      (IN(s, open) && MOST(nodes[s] | originals[s], VOTERS(s)))
+#define COMMITS(s)      (IN(s, open) && CAN_AGREE(nodes[s] | originals[s], s))
+/* ... or would without the partition: */
+#define MAY_COMMIT(s)   (IN(s, open) && MOST(nodes[s] | originals[s], VOTERS(s)))
 #define IS_SUCCESSOR(s) (ledger[s] && !IN(s, open))
 
 /* Seats. A node is off, waits, asks a service in vain, or is part of one. */
 short disk[SEATS], diskCopy[SEATS] = FOUNDING;
 byte part[SEATS];
 byte off, waiting;
+byte apart;                  /* the seat that a partition has cut off */
 byte asks[SEATS] = NONE;
 byte refused[SEATS] = NONE;  /* the successor that it has failed to join */
 byte turns[SEATS];           /* how long its time limit has run */
@@ -103,8 +113,14 @@ byte turns[SEATS];           /* how long its time limit has run */
 /* Members. Each has one memory, for its follower and for its own votes. */
 short memory[MEMBERS], memoryCopy[SEATS] = FOUNDING;
 byte noted[MEMBERS];  /* the successors of which it has a voted checkpoint */
+byte deaf;            /* to these, all other services seem silent until their next help */
 byte seen;            /* the changes of the members, once `status` has called all of them seen */
 #define ALL_NOTED (noted[0] | noted[1] | noted[2] | noted[3] | noted[4])
+
+/* The retired node has no seat, and survives each power cut. Whoever lacks its retirement believes
+   it, until it has been without a primary for a turn. */
+bool retiredRuns;
+#define BELIEVES_RETIRED(l, bug) (retiredRuns && (bug || !((l) & RETIREMENT) && !downtime))
 
 byte fault, faultAt;
 #define SUFFERS(n, kinds) (fault & (kinds) && faultAt == (n))
@@ -115,6 +131,7 @@ short hiddenEntries[SEATS];  /* what a seat had, on a disk that it no longer pre
 byte unaware[SERVICES + 1];  /* members who helped it, and then knew of nothing that it lacks */
 byte forgetful;              /* members whose folders were put back */
 byte overridden;             /* successors for which a member used an override */
+byte unheard;                /* successors that got help beside a service which showed no primary */
 byte interrupted;            /* successors that lost a node to a power cut */
 byte attempts, downtime;     /* successors and turns since the last event */
 bool forked;                 /* there are two histories, which ends the search */

@@ -18,6 +18,11 @@ const (
 	twoMembers    = "removals=1; cuts=1; recovers=1; byHand=1"
 	twoChanges    = "additions=1; removals=1; twins=2"
 	wrongClock    = "cuts=1; faults=WRONG_CLOCK"
+	missedAnswers = besidePrimary + "; misses=2"
+	partition     = "writes=1; partitions=1; stops=3; repairs=1"
+	partedRecover = "partitions=1; stops=1; recovers=1; byHand=1; repairs=1"
+	oneStolenKey  = "stolenKeys=1; writes=1; cuts=1; oldDisks=2"
+	allStolenKeys = "stolenKeys=7; writes=1; stops=2; recovers=1"
 
 	// In these, time passes.
 	anyFault     = "deadline=3; writes=1; tails=1; cuts=1; faults=ANY_FAULT"
@@ -29,6 +34,9 @@ const (
 	race         = "silences=1; " + oldDisk
 	threeCuts    = "deadline=3; cuts=3; faults=DEAD_FOLLOWER"
 	singleStops  = "deadline=3; stops=3"
+	lostDisk     = "deadline=3; cuts=2; lostDisks=1"
+	cutOffNode   = "deadline=3; writes=1; partitions=1; stops=1; repairs=1"
+	retiredNode  = "deadline=3; retirements=1; cuts=1; faults=OFF"
 )
 
 // proofs have no counterexample.
@@ -36,7 +44,8 @@ var proofs = []string{
 	powerCuts, allGroups, restores, twoSuccessors, forgeries, unlistedCode, twins, votes,
 	acceptedLoss, acceptedFork, addition, removal, twoChanges, wrongClock, anyFault, lastingClock,
 	lateNode, oldDisk, twoFaults, endingFault, singleStops, race, threeCuts, twoMembers,
-	besidePrimary,
+	besidePrimary, missedAnswers, partition, partedRecover, oneStolenKey, allStolenKeys, lostDisk,
+	cutOffNode, retiredNode,
 }
 
 // findings put back the rules of 859a509f with which real processes have failed.
@@ -67,6 +76,9 @@ var mutations = []mutation{
 	{"yieldsOnlyToWaiting", race, "twoOfThreeSuffice"},
 	{"ignoresLaterService", twoFaults, "twoOfThreeSuffice"},
 	{"staysWithoutPrimary", singleStops, "twoOfThreeSuffice"},
+	{"joinsRetired", retiredNode, "twoOfThreeSuffice"},
+	{"heedsRetired", retiredNode, "twoOfThreeSuffice"},
+	{"followerKeysVote", allStolenKeys, "followerKeysOnlyApprove"},
 	{"halfOpens", twoMembers, "oneHistory"},
 	{"certifiesUnattended", unlistedCode, "certifiedByMembers"},
 	{"ignoresMemory", restores, "followersLoseNothing"},
@@ -88,5 +100,8 @@ var risks = []search{
 	{"an unseen change is lost", "noRisks=1; " + addition, "disksLoseNothing"},
 	{"twins open beside the originals", "noRisks=1; " + twins, "oneService"},
 	{"a restored follower approves twice", "noRisks=1; oldFolders=1; " + twoSuccessors, "oneHistory"},
+	{"members miss the answers of a running service", "noRisks=1; " + missedAnswers, "oneService"},
+	{"a partition hides a quorum from members", "noRisks=1; " + partedRecover, "oneService"},
+	{"a stolen key approves twice", "noRisks=1; stolenKeys=1; " + twoSuccessors, "oneHistory"},
 	{"a power cut wastes approvals", "noRisks=1; " + lateNode, "twoOfThreeSuffice"},
 }
