@@ -70,15 +70,15 @@ func (w *WaitFlags) Poll(ctx context.Context, attempt func(context.Context) erro
 // waitProgress prints why a command still waits, once for each reason.
 type waitProgress struct {
 	out       io.Writer
-	printed   string
+	repeats   RepeatFilter
 	printedAt time.Time
 }
 
 func (p *waitProgress) report(reason string, now time.Time) {
 	line := escape.Line(reason)
-	if line != p.printed && now.Sub(p.printedAt) >= progressInterval {
+	if now.Sub(p.printedAt) >= progressInterval && p.repeats.Passes(line, now) {
 		fmt.Fprintln(p.out, "waiting:", line)
-		p.printed, p.printedAt = line, now
+		p.printedAt = now
 	}
 }
 

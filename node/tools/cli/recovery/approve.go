@@ -162,6 +162,7 @@ func (a app) runApprove(ctx context.Context, f *approveFlags) (err error) {
 
 // stepUntilOpen returns nil when the service is open, or when the command may wait no longer.
 func (r *approval) stepUntilOpen(ctx context.Context) error {
+	var repeats cmdutil.RepeatFilter
 	for {
 		err := r.step(ctx)
 		switch {
@@ -179,7 +180,9 @@ func (r *approval) stepUntilOpen(ctx context.Context) error {
 		if r.report.WaitingFor = err.Error(); !r.flags.wait {
 			return nil
 		}
-		r.tell("waiting: " + r.report.WaitingFor)
+		if repeats.Passes(r.report.WaitingFor, time.Now()) {
+			r.tell("waiting: " + r.report.WaitingFor)
+		}
 		if retry.Sleep(ctx, approveInterval) != nil {
 			return nil
 		}
