@@ -111,7 +111,7 @@ func (s Settings) ConnectProfile(name string, as Credential) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.Connect(append(p.URLs, readLearntURLs(p)...), p.ServiceCert, as)
+	return s.Connect(currentURLs(p), p.ServiceCert, as)
 }
 
 func findProfile(name string) (*profile.Profile, error) {
@@ -130,14 +130,16 @@ func findProfile(name string) (*profile.Profile, error) {
 	return store.Load(name)
 }
 
-// readLearntURLs returns the addresses that commands have kept beside a profile.
-func readLearntURLs(p *profile.Profile) []string {
-	var book struct{ Seeds, Nodes []string }
+// currentURLs returns the addresses of a profile, with what commands have learnt of its nodes.
+func currentURLs(p *profile.Profile) []string {
+	var book struct{ Seeds, Nodes, Retired []string }
 	text, err := textfile.ReadBounded(p.NodesFile(), maxConfigBytes)
 	if err != nil || json.Unmarshal(text, &book) != nil || !slices.Equal(book.Seeds, p.URLs) {
-		return nil
+		return p.URLs
 	}
-	return book.Nodes
+	return slices.DeleteFunc(slices.Concat(p.URLs, book.Nodes), func(url string) bool {
+		return slices.Contains(book.Retired, url)
+	})
 }
 
 // caller has the credentials that go into a request. Each may be nil.

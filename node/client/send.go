@@ -35,10 +35,10 @@ func (r *request) isIdempotent() bool {
 		r.method == http.MethodOptions
 }
 
-// Do sends one request to the first node that can be reached, and follows redirections to other
-// nodes of the service. Only transport failures are errors; see Answer.Err. With Options.Retry it
-// repeats requests that certainly did not run, and reads that got no response. It never repeats one
-// sooner than Retry-After says.
+// Do sends one request to the first node that can be reached and is not retired, and follows
+// redirections to other nodes of the service. Only transport failures are errors; see Answer.Err.
+// With Options.Retry it repeats requests that certainly did not run, and reads that got no
+// response. It never repeats one sooner than Retry-After says.
 func (c *Client) Do(ctx context.Context, method, path string, header http.Header,
 	body []byte) (*Answer, error) {
 	return c.send(ctx, &request{method: method, path: path, header: header, body: body})
@@ -119,6 +119,9 @@ func (c *Client) tryEachNode(ctx context.Context,
 		}
 		var sent bool
 		a, sent, err = send(ctx, urls[at], r)
+		if err == nil && isOfRetiredNode(a) && i < len(urls)-1 {
+			continue
+		}
 		if err == nil {
 			c.preferred.Store(int64(at))
 			retryable = isPassingRefusal(a) || r.isIdempotent() &&
@@ -140,6 +143,11 @@ func (c *Client) tryEachNode(ctx context.Context,
 
 // executedHeader is "no" if the request certainly had no effect.
 const executedHeader = "x-concordat-executed"
+
+// isOfRetiredNode reports whether a node has refused a request because it is retired.
+func isOfRetiredNode(a *Answer) bool {
+	return a.Header.Get("X-Concordat-Retired") != "" && isPassingRefusal(a)
+}
 
 // isPassingRefusal reports whether a request had no effect, and may soon succeed as it is.
 func isPassingRefusal(a *Answer) bool {

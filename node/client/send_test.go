@@ -17,6 +17,7 @@ import (
 
 	"concordat/ledger/cose"
 	"concordat/ledger/keys"
+	"concordat/node/client/profile"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )
@@ -253,4 +254,30 @@ func TestTheHeaderDecidesWhetherAWriteIsSentAgain(t *testing.T) {
 		do(t, s.client(longRetryTimeout, node), "POST")
 		fixture.Equal(t, asked.Load(), tt.asked, name)
 	}
+}
+
+func TestARetiredNodeIsPassedOverWithoutRetries(t *testing.T) {
+	s := newTestService(t)
+	retired, asked := s.node(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("x-concordat-retired", "true")
+		refusal(http.StatusServiceUnavailable, "PrimaryNotFound", "retired")(w, r)
+	})
+	live, _ := s.node(respond(http.StatusOK, "new"))
+	c := s.client(0, retired, live)
+	for range 2 {
+		a := fixture.Must(c.Do(t.Context(), http.MethodPost, "/app/x", nil, nil))(t)
+		fixture.Equal(t, string(a.Body), "new")
+	}
+	fixture.Equal(t, asked.Load(), 1)
+	a := fixture.Must(s.client(0, retired).Do(t.Context(), http.MethodGet, "/app/x", nil, nil))(t)
+	fixture.Fails(t, a.Err(), "retired")
+}
+
+func TestAProfileLosesItsRetiredNodes(t *testing.T) {
+	dir := t.TempDir()
+	fixture.Write(t, dir+"/concordat.profile.json", `{"urls":["https://a:1"],"service_cert":"c"}`)
+	p := fixture.Must(profile.ReadFolder(dir))(t)
+	fixture.Write(t, p.NodesFile(),
+		`{"seeds":["https://a:1"],"nodes":["https://b:1"],"retired":["https://a:1"]}`)
+	fixture.SlicesEqual(t, currentURLs(p), []string{"https://b:1"})
 }

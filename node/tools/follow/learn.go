@@ -4,6 +4,7 @@ package follow
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 
@@ -40,11 +41,37 @@ func (f *Follower) readSeatURLs() (urls []string) {
 	return urls
 }
 
-// isAbandoned reports whether a source has no seat, and no node of the service either. One that
-// still answers may show a fork.
+// retiredNodes returns the addresses of the nodes whose retirement is complete, by their ids.
+func retiredNodes(tx *kv.Tx) map[string]string {
+	urls := map[string]string{}
+	tables.Nodes.EachReadable(tx, func(id string, row tables.NodeInfo) {
+		if row.Status == tables.NodeRetired && row.RetiredCommitted {
+			urls[id], _ = seeds.NodeURL(row.RPCInterfaces)
+		}
+	})
+	return urls
+}
+
+// isAtRetiredAddress reports whether the copy has a retired node at the address of a source.
+func (f *Follower) isAtRetiredAddress(s *trackedSource) (found bool) {
+	f.State(func(tx *kv.Tx) {
+		found = slices.Contains(slices.Collect(maps.Values(retiredNodes(tx))), s.String())
+	})
+	return found
+}
+
+// isAbandoned reports whether a source has no seat, and no node of the service either, or a retired
+// one with nothing new. Any other that still answers may show a fork.
 func (f *Follower) isAbandoned(s *trackedSource) bool {
-	fault := s.loadState().Fault()
-	if !f.opts.Learn || fault == nil || fault.Kind != Unreachable && fault.Kind != Foreign {
+	state := s.loadState()
+	switch fault := state.Fault(); {
+	case !f.opts.Learn:
+		return false
+	case fault == nil:
+		if state.Claim.Commit.Seqno >= f.view.Load().headSeqno() || !f.isAtRetiredAddress(s) {
+			return false
+		}
+	case fault.Kind != Unreachable && fault.Kind != Foreign:
 		return false
 	}
 	seats := f.readSeatURLs()

@@ -157,7 +157,7 @@ func (w *Watcher) listNodes(service string) (list []serviceNode, some bool) {
 		}
 		some = true
 		switch node, state := (serviceNode{n.conn.Load(), s}), s.loadState(); {
-		case keyID(node.service) != service:
+		case keyID(node.service) != service, w.follower.isAbandoned(s):
 		case state.ProbeFault != nil && state.ProbeFault.Kind == Unreachable:
 			unreachable = append(unreachable, node)
 		case state.IsOwn:

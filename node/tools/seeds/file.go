@@ -23,7 +23,10 @@ func parse(text []byte, seeds []string) *Book {
 	if json.Unmarshal(text, &b) != nil || !slices.Equal(b.Seeds, seeds) {
 		return &Book{Seeds: seeds}
 	}
-	return &Book{seeds, wellFormed(b.Nodes, MaxNodes), wellFormed(b.Former, maxFormer), b.Answered}
+	return &Book{
+		seeds, wellFormed(b.Nodes, MaxNodes), wellFormed(b.Former, maxFormer),
+		wellFormed(b.Retired, MaxNodes), b.Answered,
+	}
 }
 
 // Write replaces a file by the book.

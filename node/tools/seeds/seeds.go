@@ -13,7 +13,6 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger/base/jsondoc"
-	"concordat/ledger/base/silence"
 	"concordat/node/client"
 	"concordat/node/config"
 )
@@ -64,6 +63,8 @@ type Book struct {
 	Nodes []string `json:"nodes"`
 	// Former are addresses at which no node is expected any more, the newest first.
 	Former []string `json:"former,omitempty"`
+	// Retired are addresses whose nodes are retired. Such a node may still answer, with old state.
+	Retired []string `json:"retired,omitempty"`
 	// Answered is the address that answered last, unless that is the preferred one.
 	Answered string `json:"answered,omitempty"`
 }
@@ -101,58 +102,82 @@ func wellFormed(urls []string, limit int) []string {
 	return urls[:min(len(urls), limit)]
 }
 
+// CurrentURLs is URLs without the addresses of retired nodes. Only a search for the service, or for
+// a successor, has a use for those.
+func (b *Book) CurrentURLs(hints ...string) []string { return without(b.URLs(hints...), b.Retired) }
+
 // Refresh asks one address after the other, until a node of the service lists the trusted nodes.
 // It reports whether that changed the book. Those before the one that answered last get only a
 // moment at first: so the own node comes first again when it is back, and costs little until then.
+//
+// A node without a primary may be retired and not know it. Its list counts only if there is no
+// other, and never takes a retirement back.
 func (b *Book) Refresh(ctx context.Context, service *client.Client, hints ...string) bool {
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
 	urls := b.preferredURLs(hints)
 	doubted := max(slices.Index(urls, b.Answered), 0)
 	urls = append(urls, urls[:doubted]...)
-	for i := 0; i < len(urls) && ctx.Err() == nil; i++ {
+	var best *nodeList
+	var passed, retired []string
+	for i := 0; i < len(urls) && ctx.Err() == nil && (best == nil || !best.hasPrimary); i++ {
 		timeout := probeTimeout
 		if i < doubted {
 			timeout = quickProbeTimeout
 		}
-		trusted, retired := fetchNodes(ctx, service.At(urls[i]), timeout)
-		if len(trusted) == 0 || slices.Contains(without(retired, trusted), urls[i]) {
-			urls = append(urls, without(trusted, urls)...) // a retired node knows its successors
-			continue
+		list := fetchNodes(ctx, service, urls[i], timeout)
+		switch {
+		case list.isOfRetiredNode:
+			retired = append(retired, list.url)
+		case list.hasPrimary, best == nil && list.trusted != nil && !slices.Contains(b.Retired, list.url):
+			best, passed = list, urls[:i]
 		}
-		before := *b
-		former := without(slices.Concat(urls[:i], b.Nodes, b.Former),
-			append([]string{urls[i]}, trusted...))
-		b.Nodes, b.Former, b.Answered = trusted, wellFormed(former, maxFormer), urls[i]
-		if preferred := b.preferredURLs(hints); preferred[0] == b.Answered {
-			b.Answered = ""
-		}
-		return !slices.Equal(b.Nodes, before.Nodes) || !slices.Equal(b.Former, before.Former) ||
-			b.Answered != before.Answered
+		urls = append(urls, without(list.trusted, urls)...) // a retired node knows its successors
 	}
-	return false
+	return best != nil && b.learn(best, passed, retired, hints)
 }
 
-// fetchNodes leaves pending nodes out, because anybody can ask to join with any address.
-func fetchNodes(ctx context.Context, node *client.Client,
-	timeout time.Duration) (trusted, retired []string) {
-	ctx, timer := silence.WithTimeout(ctx, timeout)
-	defer timer.Stop()
-	var list struct{ Nodes []tables.NodeInfo }
-	if node.GetJSON(ctx, "/node/network/nodes", &list) != nil {
-		return nil, nil
+// learn takes a node's list over, and reports whether the book has changed. passed are the
+// addresses that were asked before, and retired those among them whose nodes are retired.
+func (b *Book) learn(list *nodeList, passed, retired, hints []string) bool {
+	before := *b
+	if b.Nodes = list.trusted; !list.hasPrimary {
+		b.Nodes = without(b.Nodes, b.Retired)
 	}
-	for _, n := range list.Nodes {
-		url, _ := NodeURL(n.RPCInterfaces)
-		switch n.Status {
-		case tables.NodeTrusted:
-			trusted = append(trusted, url)
-		case tables.NodeRetired:
+	present := append([]string{list.url}, b.Nodes...)
+	// The ledger forgets a retired node after a day. Only an address in use needs a record.
+	known := slices.Concat(b.Seeds, before.Nodes, b.Former, hints)
+	retired = slices.Concat(retired, without(known, without(known, list.retired)), b.Retired)
+	b.Retired = wellFormed(without(retired, slices.Concat(present, list.vacant)), MaxNodes)
+	b.Former = wellFormed(without(slices.Concat(passed, before.Nodes, b.Former), present), maxFormer)
+	if b.Answered = list.url; b.preferredURLs(hints)[0] == list.url {
+		b.Answered = ""
+	}
+	return !slices.Equal(b.Nodes, before.Nodes) || !slices.Equal(b.Former, before.Former) ||
+		!slices.Equal(b.Retired, before.Retired) || b.Answered != before.Answered
+}
+
+// WithoutRetired returns the addresses that a person has named, apart from those of retired nodes.
+// It asks no others, and puts the first whose node has a primary in front. If all are retired, they
+// stay: the refusal then says why.
+func WithoutRetired(ctx context.Context, service *client.Client, urls []string) []string {
+	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+	defer cancel()
+	var retired []string
+	for i, url := range urls {
+		switch list := fetchNodes(ctx, service, url, probeTimeout); {
+		case list.isOfRetiredNode:
 			retired = append(retired, url)
+		case list.hasPrimary:
+			return without(slices.Concat(urls[i:], urls[:i]), append(retired, list.retired...))
+		case list.isClosed:
+			return without(urls, retired)
 		}
 	}
-	slices.Sort(trusted)
-	return wellFormed(slices.Compact(trusted), MaxNodes), retired
+	if rest := without(urls, retired); len(rest) > 0 {
+		return rest
+	}
+	return urls
 }
 
 // IsRemoved reports whether a node says that members have retired it. If it is left running, it

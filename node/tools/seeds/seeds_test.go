@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -100,4 +101,49 @@ func FuzzBook(f *testing.F) {
 			}
 		}
 	})
+}
+
+// The node at old is retired. It runs an earlier release, or was cut off before it learnt that.
+func TestALiveListRetiresANodeThatDoesNotSaySo(t *testing.T) {
+	var lists, seats sync.Map
+	serve := func(w http.ResponseWriter, r *http.Request) {
+		rows, _ := lists.Load("https://" + r.Host)
+		vacant, _ := seats.LoadOrStore("", "")
+		fmt.Fprintf(w, `{"nodes":[%s],"seats":[{"rpc_addresses":[%q]}]}`, rows, vacant)
+	}
+	row := func(status, url string, primary bool) string {
+		return fmt.Sprintf(`{"status":%q,"primary":%v,"rpc_interfaces":{"i":{"published_address":%q}}}`,
+			status, primary, strings.TrimPrefix(url, "https://"))
+	}
+	authority := pki.Authority(t, "service")
+	host := pki.Host(t, "127.0.0.1", authority)
+	old, live := host.Serve(t, serve).URL, host.Serve(t, serve).URL
+	c := fixture.Must(client.New(client.Options{URL: old, ServiceCert: authority.PEM}))(t)
+	defer c.Close()
+	path, both := filepath.Join(t.TempDir(), "nodes"), []string{old, live}
+	refresh := func() []string {
+		if b := Read(path, []string{old}); b.Refresh(t.Context(), c) {
+			fixture.Check(t, b.Write(path))
+		}
+		return Read(path, []string{old}).CurrentURLs()
+	}
+	present := row("Retired", old, false) + "," + row("Trusted", live, true)
+	cutOff := row("Trusted", old, false) + "," + row("Trusted", live, false)
+	lists.Store(live, present)
+	for _, own := range []string{cutOff, present} {
+		lists.Store(old, own)
+		fixture.SlicesEqual(t, WithoutRetired(t.Context(), c, both), []string{live}, own)
+		fixture.SlicesEqual(t, WithoutRetired(t.Context(), c, []string{live, old}), []string{live})
+		fixture.SlicesEqual(t, refresh(), []string{live}, own)
+	}
+	fixture.SlicesEqual(t, WithoutRetired(t.Context(), c, []string{old}), []string{old})
+
+	lists.Store(old, cutOff)
+	lists.Store(live, row("Trusted", live, true))
+	fixture.SlicesEqual(t, refresh(), []string{live}, "the ledger has dropped its row")
+	lists.Store(live, "")
+	fixture.SlicesEqual(t, refresh(), []string{live}, "only the retired node answers")
+	lists.Store(live, present)
+	seats.Store("", strings.TrimPrefix(old, "https://"))
+	fixture.SlicesEqual(t, refresh(), []string{live, old}, "its seat waits for it")
 }

@@ -384,6 +384,11 @@ def test_profiles(serve: Any, ca: Path, tmp_path: Path, monkeypatch: pytest.Monk
             ask(name)
     (store / "current").write_text("bank\n")
     assert ask() == "stored"
+    seed = serve({"body": "stale"}).url
+    write(store / "bank.json", seed)
+    book = {"seeds": [seed], "nodes": [moved], "retired": [seed]}
+    (store / "bank.nodes").write_text(json.dumps(book))
+    assert ask() == "stored"
     local.touch(0o600)
     local.write_text('{"member_cert": "alice_cert.pem"}')  # as `init member` leaves it
     assert ask() == "stored"

@@ -14,17 +14,21 @@ export function readProfile(name?: string): { urls: string[]; serviceCert: strin
   if (typeof serviceCert !== "string" || !Array.isArray(urls)) {
     throw new TypeError(`the profile ${file} names no service: run concordat login`);
   }
-  const known = new Set([...urls.map(String), ...readLearntUrls(file, urls)]);
-  return { urls: [...known], serviceCert: resolve(dirname(file), serviceCert) };
+  const { nodes, retired } = readLearntUrls(file, urls);
+  const known = [...new Set([...urls.map(String), ...nodes])];
+  const current = known.filter((url) => !retired.includes(url));
+  return { urls: current, serviceCert: resolve(dirname(file), serviceCert) };
 }
 
-/** Commands keep the addresses from the ledger beside a profile, since nodes move. */
-function readLearntUrls(file: string, urls: unknown): string[] {
+/** Commands keep the addresses from the ledger beside a profile, since nodes move and retire. */
+function readLearntUrls(file: string, urls: unknown): { nodes: string[]; retired: string[] } {
   try {
-    const { seeds, nodes } = parse(file.replace(/(\.json)?$/, ".nodes")) ?? {};
-    return isDeepStrictEqual(seeds, urls) && Array.isArray(nodes) ? nodes.map(String) : [];
+    const { seeds, nodes, retired } = parse(file.replace(/(\.json)?$/, ".nodes")) ?? {};
+    const read = (list: unknown) =>
+      isDeepStrictEqual(seeds, urls) && Array.isArray(list) ? list.map(String) : [];
+    return { nodes: read(nodes), retired: read(retired) };
   } catch {
-    return [];
+    return { nodes: [], retired: [] };
   }
 }
 

@@ -250,6 +250,9 @@ test("a folder's profile comes first, with the addresses that commands have lear
   writeFileSync("ca.pem", service.cert);
   writeFileSync("concordat.profile.nodes", JSON.stringify({ seeds, nodes: [moved.url] }));
   await connectProfile().read("/app/x");
+  const book = { seeds, nodes: [moved.url], retired: seeds };
+  writeFileSync("concordat.profile.nodes", JSON.stringify(book));
+  assert.deepEqual(readProfile().urls, [moved.url]);
   writeFileSync("concordat.profile.nodes", JSON.stringify({ seeds: [], nodes: [moved.url] }));
   assert.deepEqual(readProfile().urls, seeds);
   chmodSync(file, 0o666);

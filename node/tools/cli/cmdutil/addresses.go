@@ -31,7 +31,8 @@ func readFollowedURLs(p *profile.Profile) []string {
 	return status.SeatURLs
 }
 
-// learnURLs is like KnownURLs, but first asks the service of a certificate. save keeps its answer.
+// learnURLs is like KnownURLs, but first asks the service of a certificate, and leaves retired
+// nodes out. save keeps its answer.
 func learnURLs(ctx context.Context, p *profile.Profile, cert []byte) (urls []string, save func()) {
 	book, followed := seeds.Read(p.NodesFile(), p.URLs), readFollowedURLs(p)
 	service, err := client.New(client.Options{URL: strings.Join(p.URLs, ","), ServiceCert: cert})
@@ -40,7 +41,7 @@ func learnURLs(ctx context.Context, p *profile.Profile, cert []byte) (urls []str
 	}
 	defer service.Close()
 	hasChanged := book.Refresh(ctx, service, followed...)
-	return book.URLs(followed...), func() {
+	return book.CurrentURLs(followed...), func() {
 		if hasChanged && p.NodesFile() != "" {
 			_ = book.Write(p.NodesFile()) // in a folder that is read-only, each command learns anew
 		}
@@ -58,8 +59,8 @@ func (l commandLine) fillURLs(p *profile.Profile) {
 	}
 }
 
-// CurrentURL brings a value of --url up to date, if a profile supplied it. Addresses that the user
-// named stay as they are.
+// CurrentURL brings a value of --url up to date, if a profile supplied it. Of several addresses
+// that the user named it only leaves retired nodes out.
 func CurrentURL(ctx context.Context, c *cobra.Command, url string, cert []byte) string {
 	url, save := learnURL(ctx, c, url, cert)
 	save()
@@ -69,10 +70,23 @@ func CurrentURL(ctx context.Context, c *cobra.Command, url string, cert []byte) 
 func learnURL(ctx context.Context, c *cobra.Command, url string, cert []byte) (string, func()) {
 	filled := c.Flag("url").Annotations[filledAnnotation]
 	if len(filled) == 0 || filled[0] != url {
-		return url, func() {}
+		return withoutRetired(ctx, url, cert), func() {}
 	}
 	urls, save := learnURLs(ctx, ActiveProfile(c), cert)
 	return strings.Join(urls, ","), save
+}
+
+func withoutRetired(ctx context.Context, url string, cert []byte) string {
+	urls := strings.Fields(strings.ReplaceAll(url, ",", " "))
+	service, err := client.New(client.Options{URL: url, ServiceCert: cert})
+	if err != nil || len(urls) < 2 {
+		return url // the command reports an error
+	}
+	defer service.Close()
+	for i := range urls {
+		urls[i] = strings.TrimRight(urls[i], "/")
+	}
+	return strings.Join(seeds.WithoutRetired(ctx, service, urls), ",")
 }
 
 // CurrentURL is the function of that name for these flags. With VerifyEvidence it sends nothing.

@@ -19,7 +19,7 @@ def read_profile(name: str | None) -> tuple[list[str], Path]:
         case None:
             raise ValueError(f"{path} is not JSON, or too long: mend it, or run `concordat login`")
         case {"urls": list(seeds), "service_cert": str(cert)}:
-            return _add_learnt(seeds, path.with_suffix(".nodes")), path.parent / cert
+            return _apply_learnt(seeds, path.with_suffix(".nodes")), path.parent / cert
     raise ValueError(f"{path} names no service: run `concordat login`")
 
 
@@ -58,9 +58,11 @@ def _read_json(path: Path) -> Any:
             return None
 
 
-def _add_learnt(seeds: list[str], path: Path) -> list[str]:
-    """Add the addresses that commands have learnt from the ledger, since nodes move."""
+def _apply_learnt(seeds: list[str], path: Path) -> list[str]:
+    """Apply what commands have learnt from the ledger, since nodes move and retire."""
     match _read_json(path) if path.exists() else None:
-        case {"seeds": learnt_from, "nodes": list(nodes)} if learnt_from == seeds:
-            return seeds + [url for url in nodes if url not in seeds]
+        case {"seeds": learnt_from, "nodes": list(nodes), **rest} if learnt_from == seeds:
+            retired = rest.get("retired")
+            urls = seeds + [url for url in nodes if url not in seeds]
+            return [url for url in urls if not isinstance(retired, list) or url not in retired]
     return seeds
