@@ -168,8 +168,11 @@ func (a *autoStarter) BeginTx() *kv.Tx {
 // HasPrimary implements boot.Node.
 func (a *autoStarter) HasPrimary() bool {
 	_, known := a.cluster.PrimaryID()
-	return known && !a.cluster.IsIsolated() // a removed node still names its last one
+	return known && !a.cluster.IsIsolated()
 }
+
+// HasLeft implements boot.Node.
+func (a *autoStarter) HasLeft() bool { return a.cluster.HasLeft() }
 
 // IsTrusted implements boot.Node.
 func (a *autoStarter) IsTrusted() bool { return a.signer.endorsed.newest() != nil }

@@ -27,6 +27,7 @@ func (n *Node) registerHooks() {
 	n.state.OnEveryCommit(n.index.Committed)
 	n.endpoints.RegisterHooks(n.state)
 	n.cluster.RegisterHooks(n.state, n.history.Stated)
+	n.state.OnCommit(tables.NodesInfo, n.cluster.OnNodesCommitted)
 	n.rekeyer.RegisterHooks(n.state)
 	n.snapshots.RegisterHooks(n.state)
 	n.readiness.RegisterHooks(n.state)

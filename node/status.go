@@ -35,19 +35,10 @@ func (n operatorView) SelfSignedCertPEM() string { return *n.certificates.selfSi
 func (n operatorView) Evidence() *attest.Evidence { return n.id.evidence }
 
 // Ready implements operator.Node. A node without a primary would serve old state, and so would a
-// stalled one.
+// stalled or a retired one.
 func (n operatorView) Ready(actor string) bool {
 	return n.certificates.endorsed.Load() && !n.cluster.IsIsolated() && !n.shedsUsers() &&
-		(actor != "app" || n.appOpen.Load())
-}
-
-// PrimaryID implements operator.Node. Consensus on a removed node names its last primary for ever.
-// Members would take that for a running service, and approve no recovery.
-func (n operatorView) PrimaryID() (string, bool) {
-	if n.cluster.HasLeft() {
-		return "", false
-	}
-	return n.cluster.PrimaryID()
+		!n.cluster.IsRetired() && (actor != "app" || n.appOpen.Load())
 }
 
 // OwnNodeInfo implements operator.Node.

@@ -81,6 +81,8 @@ type Answer struct {
 	ServiceCert string `json:"service_certificate,omitempty"`
 	Recoveries  uint64 `json:"recovery_count"`
 	HasPrimary  bool   `json:"has_primary"`
+	// Retired: it has left the group of that service, and so knows nothing of its present.
+	Retired bool `json:"retired,omitempty"`
 	// HasQuorum: its successor has a quorum of seats.
 	HasQuorum bool   `json:"has_quorum"`
 	Offer     *Offer `json:"offer,omitempty"`
@@ -123,10 +125,10 @@ func (a *Answer) hears(node string) bool { return a.Time == 0 || slices.Contains
 
 // isRunning reports whether the node takes part in the consensus of a service, or is about to.
 func (a *Answer) isRunning() bool {
-	return a.Phase == Founded || a.Phase == Open || a.isSuccessor()
+	return !a.Retired && (a.Phase == Founded || a.Phase == Open || a.isSuccessor())
 }
 
 func (a *Answer) isSuccessor() bool { return a.Phase == Successor || a.Phase == Unsealing }
 
 // isServing reports whether the node's service is open or newly founded, and has a primary.
-func (a *Answer) isServing() bool { return (a.Phase == Open || a.Phase == Founded) && a.HasPrimary }
+func (a *Answer) isServing() bool { return a.isRunning() && !a.isSuccessor() && a.HasPrimary }

@@ -9,6 +9,7 @@ package boot
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -84,6 +85,9 @@ func (v *View) decideWaiting() Decision {
 	}
 	if s := v.find(v.isLiveService); s != nil {
 		return decide(Wait, "%s has a service that this node cannot verify: %s", s.Address, s.Doubt)
+	}
+	if len(v.Seen) == 1 && v.Seen[0].Retired && v.Self.Ledger.IsZero() {
+		return decide(Wait, "the node at %s is retired: name another as command.join.target_rpc_address", v.Seen[0].Address)
 	}
 	if v.Self.Position.IsZero() {
 		return decide(Wait, "%s", v.Self.Obstacle)
@@ -332,7 +336,7 @@ func (v *View) reasonToGiveUp() string {
 	if why := v.reasonToGiveWay(); why != "" {
 		return why
 	}
-	if v.Elapsed.NoPrimary >= v.lostDelay() && v.isQuorumGone() {
+	if v.Elapsed.NoPrimary >= v.survivorDelay() && v.isQuorumGone() {
 		return "its service has no primary, and too many of its nodes have ended"
 	}
 	waits := func(s *Seen) bool { return s.Phase == Waiting && !s.Floor.IsZero() }
@@ -340,6 +344,20 @@ func (v *View) reasonToGiveUp() string {
 		return "its service has no primary, and a quorum of seats waits for a successor"
 	}
 	return ""
+}
+
+// survivorDelay is how long a node goes on without a primary and without a quorum. If a node with
+// new keys runs in its service, the seats here may only be old. Otherwise nothing is left to wait
+// for, and the other seats wait for this one.
+func (v *View) survivorDelay() time.Duration {
+	showsLife := func(s *Seen) bool {
+		hasSeat := func(seat Seat) bool { return seat.Node == s.Node }
+		return v.isInOwnService(s) && (s.HasPrimary || !slices.ContainsFunc(v.Self.Seats, hasSeat))
+	}
+	if v.Self.Phase != Open || v.find(showsLife) != nil {
+		return v.lostDelay()
+	}
+	return v.ElectionTimeout / 2
 }
 
 // isQuorumGone reports whether so many voters have ended that the others cannot elect a primary. A

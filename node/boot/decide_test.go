@@ -86,6 +86,8 @@ func TestDecide(t *testing.T) {
 	refused := func(s *Self) { s.Refusal = Refusal{"old", "no", 2 * time.Second} }
 	open := serves("a", "old", 0)
 	survivor := with(open, headless).Answer
+	renewed := with(serves("c", "old", 0), func(s *Seen) { s.Node, s.HasPrimary = "C2", false })
+	retired := with(serves("x", "old", 0), func(s *Seen) { s.Retired = true })
 	joining := Answer{Phase: Joining, Service: "old"}
 	asking := Answer{Phase: Joining, Service: "m", HasPrimary: true}
 	lone := offers("b", "m", here).Answer
@@ -196,8 +198,18 @@ func TestDecide(t *testing.T) {
 		{"a quorum sees a later service", member(quorate), []Seen{waits("a", next)}, 0, GiveUp, "later service"},
 		{"a quorum sees its own opening", member(quorate), []Seen{serves("a", "m", 1)}, 0, Stay, ""},
 
-		{"a survivor, early", member(survivor), []Seen{waits("a", here), waits("c", here)}, 3, Stay, "no primary"},
-		{"a survivor", member(survivor), []Seen{waits("a", here), waits("c", here)}, 4, GiveUp, "have ended"},
+		{"a survivor, early", member(survivor), []Seen{waits("a", here), waits("c", here)}, 0, Stay, "no primary"},
+		{"a survivor", member(survivor), []Seen{waits("a", here), waits("c", here)}, 1, GiveUp, "have ended"},
+		{"its seats may be old", member(survivor), []Seen{waits("a", here), renewed}, 3, Stay, "no primary"},
+		{"and stay so", member(survivor), []Seen{waits("a", here), renewed}, 4, GiveUp, "have ended"},
+		{"another node has a primary", member(survivor), []Seen{waits("a", here), waits("c", here), serves("d", "old", 0)}, 3, Stay, "no primary"},
+
+		{"a retired node names a primary", waiter(), []Seen{retired, waits("a", earlier), waits("c", here)}, 0, Begin, ""},
+		{"a retired node hides no later service", waiter(), []Seen{with(retired, func(s *Seen) { s.Service, s.Recoveries = "new", 1 }), waits("c", here)}, 99, Wait, "later service"},
+		{"a newcomer knows only a retired node", waiter(emptied), []Seen{retired}, 0, Wait, "x is retired"},
+		{"a retired node keeps no joiner", member(joining, toA, trusted), []Seen{waits("a", here), retired}, 0, GiveUp, "has ended"},
+		{"a retired node ends no successor", member(lone), []Seen{retired}, 0, Stay, "misses a, c"},
+
 		{"a removed node", member(survivor, func(s *Self) { s.Removed = true }), []Seen{waits("a", here), waits("c", here)}, 99, Stay, "removed"},
 		{"cut off from all", member(survivor, rule), nil, 99, Stay, "misses a, c"},
 		{"one silent, one waits", member(survivor), []Seen{waits("a", here)}, 99, Stay, "no primary"},
@@ -236,6 +248,11 @@ func TestTheWaitForAllSeatsBeginsWithTheQuorum(t *testing.T) {
 		[]Action{at(200), at(215, c, survivor), at(219, c), at(220, c), at(224, c,
 			survivor), at(225, c, survivor)},
 		[]Action{Wait, Wait, Wait, Begin, Wait, Begin})
+
+	// A node without a seat will never wait, whatever it knows of its retirement.
+	survivor.Address = "x"
+	fixture.SlicesEqual(t, []Action{at(300), at(304, c, survivor), at(305, c, survivor)},
+		[]Action{Wait, Wait, Begin})
 }
 
 // A site's node and follower come back together, and that follower may be about to approve.

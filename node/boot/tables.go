@@ -99,3 +99,13 @@ func readApprovals(tx *kv.Tx, self *Self) error {
 	self.Approvals, self.Irreplaceable = len(tally.Approved), len(tally.Missing) < tally.Needed()
 	return err
 }
+
+// listRetired returns the nodes whose retirement is complete. No election can undo that.
+func listRetired(tx *kv.Tx) (ids []string) {
+	tables.Nodes.EachReadable(tx, func(id string, row tables.NodeInfo) {
+		if row.Status == tables.NodeRetired && row.RetiredCommitted {
+			ids = append(ids, id)
+		}
+	})
+	return ids
+}

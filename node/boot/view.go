@@ -138,8 +138,10 @@ func (v *View) Heard() []string {
 	return nodes
 }
 
-// isBusy reports whether a node may wait soon. A successor that is ahead has its turn instead.
-func (v *View) isBusy(s *Seen) bool { return s.Phase != Waiting && !v.isAhead(s) }
+// isBusy reports whether a seat may wait soon. A successor that is ahead has its turn instead.
+func (v *View) isBusy(s *Seen) bool {
+	return s.Phase != Waiting && !s.Retired && v.isSeat(s.Address) && !v.isAhead(s)
+}
 
 // hasPrimary reports whether the node's service has a primary. A joining node knows that only from
 // others.

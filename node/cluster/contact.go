@@ -151,11 +151,6 @@ const observationsPerTimeout = 8
 // ready.
 func (c *Cluster) IsIsolated() bool { return c.contact.isolated.Load() }
 
-// HasLeft reports whether this node is isolated because the group is without it.
-func (c *Cluster) HasLeft() bool {
-	return c.IsIsolated() && !c.cfg.Ledger().Group().Has(c.RaftID())
-}
-
 // monitorContact ends the node if it was removed while it was stalled or partitioned.
 func (c *Cluster) monitorContact(ctx context.Context) {
 	tick := time.NewTicker(max(c.contact.timeout/observationsPerTimeout, time.Millisecond))
@@ -166,7 +161,10 @@ func (c *Cluster) monitorContact(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		if c.contact.detectRemoval(c.observeContact()) {
+		seen := c.observeContact()
+		removed := c.contact.detectRemoval(seen)
+		c.retirement.isolated.Store(seen.retired && c.IsIsolated())
+		if removed {
 			c.cfg.Fatal(fmt.Errorf("node %s was removed from the service while it stood still or was cut off: start it again with command.type Join, and it asks to join as a new node", c.selfID()))
 			return
 		}

@@ -18,6 +18,8 @@ type Nodes struct {
 	cfg    *Config
 	state  *kv.Store // set before the first call of a method that reads it
 	roster membership.Roster
+
+	retirement ownRetirement
 }
 
 func (n *Nodes) selfID() string { return n.cfg.Key.ID() }
@@ -103,10 +105,11 @@ func toNodeIDs(l *membership.List, raft []uint64) (ids []string) {
 	return ids
 }
 
-// PrimaryID implements frontend.Topology.
+// PrimaryID implements frontend.Topology. Consensus on a retired node names its last primary for
+// ever, and others would take that for a running service.
 func (n *Nodes) PrimaryID() (string, bool) {
 	r := n.cfg.Ledger()
-	if r == nil {
+	if r == nil || n.IsRetired() {
 		return "", false
 	}
 	switch leader := r.Leader(); leader {

@@ -49,6 +49,7 @@ func (a *App) identifyApp(c *frontend.Context) answer.App {
 func (a *App) DigestEndpoint() frontend.Endpoint {
 	return frontend.Endpoint{
 		Verb: http.MethodGet, Path: "/app", Mode: frontend.ReadOnly, Hidden: true,
+		Authorize: (*frontend.Context).RefuseIfRetired,
 		Handler: func(c *frontend.Context) error {
 			if c.Tx() == nil {
 				return frontend.Unavailable(frontend.CodeInternalError,

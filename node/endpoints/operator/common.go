@@ -97,6 +97,10 @@ func (h *handlers) getTx(c *frontend.Context) error {
 	if l := c.Ledger(); l != nil {
 		status = l.TxStatus(id)
 	}
+	// A retired node never learns how a transaction ends.
+	if err := c.RefuseIfRetired(); err != nil && (status == "Unknown" || status == "Pending") {
+		return err
+	}
 	return c.JSON(map[string]string{"status": status, "transaction_id": id.String()})
 }
 

@@ -81,7 +81,7 @@ func (h *handlers) primaryAddress(c *frontend.Context) (string, error) {
 }
 
 func (h *handlers) getBackup(c *frontend.Context) error {
-	if canReplicate(c) {
+	if canReplicate(c) || h.Node.IsRetired() {
 		return notFound("Node is not backup")
 	}
 	return c.Raw(http.StatusOK, "", nil)

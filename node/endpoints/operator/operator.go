@@ -7,6 +7,7 @@ package operator
 import (
 	"context"
 	"net/http"
+	"slices"
 	"time"
 
 	"concordat/consensus/health"
@@ -145,7 +146,19 @@ func Endpoints(cfg Config) []frontend.Endpoint {
 	list = append(list, h.leadEndpoints()...)
 	list = append(list, h.serviceEndpoints()...)
 	list = append(list, h.fileEndpoints()...)
+	for i := range list {
+		if slices.Contains(decisionPaths, list[i].Path) {
+			list[i].Authorize = (*frontend.Context).RefuseIfRetired
+		}
+	}
 	return attachDocs(append(list, h.internalEndpoints()...))
+}
+
+// decisionPaths show what members have decided, so a retired node refuses them. It goes on to tell
+// about itself, its ledger, and the nodes that it has left behind.
+var decisionPaths = []string{
+	"/network/removable_nodes", "/network/vacant_seats", "/network/upgrade",
+	"/service/configuration",
 }
 
 // getEndpoint makes an endpoint for GET without authentication.

@@ -74,6 +74,7 @@ func (c *memLedger) Submit(tx *kv.Tx, o frontend.SubmitOptions) (ledger.TxID, er
 
 // fakeNode is the node under test, with all that the endpoints use.
 type fakeNode struct {
+	retired   bool
 	Node      // methods that a test does not need panic
 	id        string
 	state     State
@@ -97,6 +98,7 @@ type fakeNode struct {
 
 func (p *fakeNode) ID() string                           { return p.id }
 func (p *fakeNode) State() State                         { return p.state }
+func (p *fakeNode) IsRetired() bool                      { return p.retired }
 func (p *fakeNode) PrimaryID() (string, bool)            { return p.primary, p.primary != "" }
 func (p *fakeNode) Standing() membership.ConsensusStatus { return p.standing }
 func (p *fakeNode) RecoveryCodeTrusted() bool            { return !p.stranger }

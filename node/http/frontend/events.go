@@ -125,11 +125,15 @@ func (c *Context) readEvents() (err error) {
 }
 
 // SweepEvents deletes expired events while this node is the primary, until ctx ends. It is one
-// goroutine. The host's clock only says when to ask the service's, which costs messages.
+// goroutine. The host's clock only says when to ask the service's, which costs messages. On a
+// retired node it wakes the readers, whose next poll is refused.
 func (f *Frontend) SweepEvents(ctx context.Context, hostNow func() time.Time) {
 	tick := time.NewTicker(sweepInterval)
 	defer tick.Stop()
 	for ctx.Err() == nil {
+		if f.isRetired() {
+			f.mailboxes.wakeAll()
+		}
 		more := f.shouldSweep(hostNow()) && f.deleteExpiredEvents(ctx)
 		if more {
 			continue

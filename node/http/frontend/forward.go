@@ -39,7 +39,7 @@ func (c *Context) forwardIfNeeded(r *compiledRules, primary bool) (bool, error) 
 	case ForwardNever:
 		return false, nil
 	case ForwardSometimes:
-		if !c.Session.Forwards {
+		if !c.Session.Forwards || c.Frontend.isRetired() {
 			return false, nil
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"concordat/ledger"
@@ -196,6 +197,7 @@ type world struct {
 	joined  bool
 	before  func() // runs inside the handler of POST /app/put, once
 	primary string
+	retired atomic.Bool
 }
 
 func newWorld(t testing.TB, change func(*Config)) *world {
@@ -236,6 +238,7 @@ func (w *world) Primary(iface string) (string, bool) {
 	return w.primary + "/" + iface, w.primary != ""
 }
 func (w *world) PrimaryID() (string, bool)    { return "node1", w.primary != "" }
+func (w *world) IsRetired() bool              { return w.retired.Load() }
 func (w *world) Backup(string) (string, bool) { return "", false }
 
 func (w *world) nodeEndpoints() []Endpoint {

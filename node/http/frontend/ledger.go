@@ -52,6 +52,8 @@ type Ledger interface {
 // Topology finds the nodes of the service in the tables. A node without others answers false for
 // every backup.
 type Topology interface {
+	// IsRetired reports whether this node is retired. It then knows no primary.
+	IsRetired() bool
 	// PrimaryID returns the node id of the primary; false while none is known.
 	PrimaryID() (id string, ok bool)
 	// Primary returns the published address of the primary's interface of that name.

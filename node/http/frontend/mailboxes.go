@@ -87,9 +87,12 @@ func (w *mailboxWatch) wakeRecipients(_ ledger.TxID, heads ledger.MapWrites) {
 }
 
 func (w *mailboxWatch) wakeAllOnRemoval(_ ledger.TxID, credentials ledger.MapWrites) {
-	if len(credentials.Removes) == 0 {
-		return
+	if len(credentials.Removes) > 0 {
+		w.wakeAll()
 	}
+}
+
+func (w *mailboxWatch) wakeAll() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, m := range w.watched {

@@ -134,8 +134,12 @@ func (c *Context) runPipeline(a *compiledActor) error {
 	return c.applyTransaction()
 }
 
-// checkAdmission applies back-pressure and refuses a frontend that is not open.
+// checkAdmission applies back-pressure, and refuses a frontend that is not open. A retired node has
+// only its own endpoints.
 func (c *Context) checkAdmission(a *compiledActor) error {
+	if err := c.RefuseIfRetired(); err != nil && !a.Exempt {
+		return err
+	}
 	if l := c.Ledger(); l != nil && !a.Exempt && !c.polls &&
 		c.Frontend.cfg.MaxUncommitted > 0 && l.CanReplicate() {
 		committed := l.Committed().Seqno // first: commit may overtake a Last read before it
