@@ -29,6 +29,8 @@ type Node interface {
 	// BeginTx returns a transaction on its state, nil until it takes part in consensus.
 	BeginTx() *kv.Tx
 	HasPrimary() bool
+	// HasLeft reports whether it is retired, and its service needs its vote no more.
+	HasLeft() bool
 	// IsTrusted reports whether the service that it joins has given it the secrets.
 	IsTrusted() bool
 	// Fetched returns Self.Fetched.
@@ -89,6 +91,7 @@ type Boot struct {
 	disk      *Disk
 	trust     trust
 	addresses []string // of the disk's seats
+	retired   []string // ids of the nodes that the disk's ledger has retired
 
 	savedHints string // what saveHints last wrote
 }
@@ -120,7 +123,7 @@ func (b *Boot) Answer() Answer {
 	defer tx.Release()
 	a := Answer{
 		Node: base.Node, WaitingFor: base.WaitingFor, Time: base.Time, Hears: base.Hears,
-		HasPrimary: b.cfg.Node.HasPrimary(),
+		HasPrimary: b.cfg.Node.HasPrimary(), Retired: b.cfg.Node.HasLeft(),
 	}
 	if readService(tx, &a) != nil {
 		return base
@@ -213,6 +216,8 @@ func (b *Boot) observe(ctx context.Context) *View {
 		return a == "" || a == self.Address
 	})
 	for _, r := range pollNodes(ctx, addresses) {
+		// A retired node may run an earlier release, or have been cut off before it learnt of that.
+		r.Retired = r.Retired || slices.Contains(b.retired, r.Node)
 		if r.Node != self.Node {
 			v.Seen = append(v.Seen, b.verified(r))
 		}
@@ -307,7 +312,7 @@ func (b *Boot) surveyDisk(ctx context.Context) {
 		b.trust.authority, _ = keys.ParseCertPEM([]byte(row.Cert)) // nil if it is none
 	}
 	seats, err := tables.InheritedSeats(tx)
-	b.addresses = b.cfg.Folders.readHints()
+	b.addresses, b.retired = b.cfg.Folders.readHints(), listRetired(tx)
 	if d.err = cmp.Or(d.err, err); d.err != nil {
 		b.addresses = append(b.addresses, d.files.salvageAddresses(ctx)...)
 	}

@@ -12,6 +12,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger/kv"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/memory"
 )
 
 // idleNode is in no service.
@@ -68,4 +69,20 @@ func TestTheNextNodeKnowsWhichSuccessorToPassOver(t *testing.T) {
 	setback, again := b.Setback(b.carryOut(d))
 	fixture.Equal(t, again, true)
 	fixture.Equal(t, setback.Refusal.Service, "m")
+}
+
+func TestTheLedgerOverrulesARetiredNode(t *testing.T) {
+	other := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode(Answer{Node: "A", Phase: Open, HasPrimary: true})
+	}))
+	defer other.Close()
+	b, state := newIdleBoot(t, other.Listener.Addr().String()), memory.Store(t)
+	for _, isComplete := range []bool{false, true} {
+		memory.Write(state, func(tx *kv.Tx) {
+			row := tables.NodeInfo{Status: tables.NodeRetired, RetiredCommitted: isComplete}
+			fixture.Check(t, tables.Nodes.Put(tx, "A", row))
+			b.retired = listRetired(tx)
+		})
+		fixture.Equal(t, b.observe(t.Context()).Seen[0].isServing(), !isComplete)
+	}
 }
