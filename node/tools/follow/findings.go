@@ -63,10 +63,12 @@ func (g *Guard) examine(ctx context.Context, service string,
 			status.addDoubts(&found, service)
 		}
 	}
-	if err := g.searchLedger(ctx, search); err != nil {
+	nodes, err := g.searchLedger(ctx, search)
+	if err != nil {
 		return found, err
 	}
 	found.Running = search.findRunning(ctx, service)
+	g.reportSilent(ctx, search.unanswered, nodes)
 	return found, ctx.Err() // probes that were cut short show nothing
 }
 
@@ -119,8 +121,8 @@ func (g *Guard) skipClosedRoute(err error) error {
 }
 
 // searchLedger adds what a successor has inherited: the service before it, the authority, and the
-// addresses of nodes. Anybody can be a pending node.
-func (g *Guard) searchLedger(ctx context.Context, s *serviceSearch) error {
+// addresses of nodes, which it also returns. Anybody can be a pending node.
+func (g *Guard) searchLedger(ctx context.Context, s *serviceSearch) ([]client.NodeInfo, error) {
 	var network networkView
 	var previous struct {
 		Cert string `json:"previous_service_identity"`
@@ -130,7 +132,7 @@ func (g *Guard) searchLedger(ctx context.Context, s *serviceSearch) error {
 	nodes, errNodes := g.Service.Machines(ctx)
 	for _, err := range []error{errNetwork, errPrevious, errNodes} {
 		if err := g.skipClosedRoute(err); err != nil {
-			return fmt.Errorf("asking for the service before this one: %w", err)
+			return nil, fmt.Errorf("asking for the service before this one: %w", err)
 		}
 	}
 	s.addCerts([]byte(previous.Cert))
@@ -142,5 +144,5 @@ func (g *Guard) searchLedger(ctx context.Context, s *serviceSearch) error {
 			}
 		}
 	}
-	return nil
+	return nodes, nil
 }

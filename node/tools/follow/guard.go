@@ -51,6 +51,8 @@ type Guard struct {
 	Notify func(text string)
 	// OnRisk, unless nil, gets the accepted risks other than losses, in the place of Notify.
 	OnRisk func(risk string)
+	// OnSilent, unless nil, gets each node that gave no answer, in the place of Notify.
+	OnSilent func(node string)
 }
 
 // Memories returns the memories that the guard checks. A nil guard has none.

@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/x509"
 	"encoding/pem"
+	"maps"
 	"slices"
 	"sync"
 
@@ -29,6 +30,7 @@ const (
 type openService struct {
 	id          string // of the key that endorsed the node
 	endorsement string // by an authority, in the node's words
+	node        string // id of the node, "" if it does not tell
 }
 
 // primaryProber is something at which a node may answer.
@@ -43,19 +45,24 @@ type nodeURL string
 
 func (u nodeURL) String() string { return string(u) }
 
-// probePrimary asks which service answers, and then asks again over a connection that only a node
-// of that service can end.
 func (u nodeURL) probePrimary(ctx context.Context) *openService {
-	cert := u.fetchServiceCert(ctx)
+	open, _ := u.probe(ctx) // silence shows no service
+	return open
+}
+
+// probe asks which service answers, and then asks again over a connection that only a node of that
+// service can end. An error means that an answer is missing.
+func (u nodeURL) probe(ctx context.Context) (*openService, error) {
+	cert, err := u.fetchServiceCert(ctx)
 	if cert == nil || keys.IsAuthority(cert) {
-		return nil
+		return nil, err
 	}
 	c, err := client.New(client.Options{
 		URL: string(u), ServiceCert: keys.CertPEM(cert.Raw), Expired: true,
 		MaxAnswer: maxNetworkBytes,
 	})
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
@@ -63,21 +70,45 @@ func (u nodeURL) probePrimary(ctx context.Context) *openService {
 	var network networkView
 	err = c.GetJSON(ctx, "/node/network", &network)
 	if err != nil || !network.hasPrimary() || keyID([]byte(network.Cert)) != keys.CertKeyID(cert) {
-		return nil
+		return nil, err
 	}
-	return &openService{keys.CertKeyID(cert), network.Endorsement}
+	node, isRetired := fetchIdentity(ctx, c)
+	if isRetired {
+		return nil, nil
+	}
+	return &openService{keys.CertKeyID(cert), network.Endorsement, node}, nil
+}
+
+// fetchIdentity returns a node's id, and whether it knows that its retirement is committed. One of
+// an earlier release goes on naming a primary then. A gateway may lack both routes.
+func fetchIdentity(ctx context.Context, c *client.Client) (id string, isRetired bool) {
+	var self struct {
+		ID     string `json:"node_id"`
+		Status tables.NodeStatus
+	}
+	var consensus struct {
+		Details struct {
+			Role  string `json:"leadership_state"`
+			Phase string `json:"retirement_phase"`
+		}
+	}
+	if c.GetJSON(ctx, "/node/network/nodes/self", &self) == nil && self.Status == tables.NodeRetired {
+		_ = c.GetJSON(ctx, "/node/consensus", &consensus)
+	}
+	d := consensus.Details
+	return self.ID, d.Role != "Leader" && (d.Phase == "Completed" || d.Phase == "RetiredCommitted")
 }
 
 // fetchServiceCert returns the first certificate that a stranger calls its service's, or nil.
-func (u nodeURL) fetchServiceCert(ctx context.Context) *x509.Certificate {
+func (u nodeURL) fetchServiceCert(ctx context.Context) (*x509.Certificate, error) {
 	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
 	defer cancel()
 	text, err := client.ServiceOf(ctx, string(u))
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	cert, _ := keys.ParseCertPEM(text) // nil after an error
-	return cert
+	return cert, nil
 }
 
 // networkView is a part of GET /node/network.
@@ -96,6 +127,9 @@ type serviceSearch struct {
 	services    []string // ids of keys
 	authorities []*x509.Certificate
 	nodes       []primaryProber
+	retired     []string // ids of nodes whose word does not count
+	// unanswered has, after findRunning, the error of each address whose answer is missing.
+	unanswered map[string]error
 }
 
 // addCerts adds the services and authorities in a PEM text.
@@ -135,15 +169,24 @@ func (s *serviceSearch) recognizes(open *openService) bool {
 // time, because dead machines do not answer.
 func (s *serviceSearch) findRunning(ctx context.Context, successor string) []witness.Running {
 	shown := make([]*openService, len(s.nodes))
+	errs := make([]error, len(s.nodes))
 	var all sync.WaitGroup
 	for i, node := range s.nodes {
-		all.Go(func() { shown[i] = node.probePrimary(ctx) })
+		if url, ok := node.(nodeURL); ok {
+			all.Go(func() { shown[i], errs[i] = url.probe(ctx) })
+		} else {
+			all.Go(func() { shown[i] = node.probePrimary(ctx) })
+		}
 	}
 	all.Wait()
+	s.unanswered = map[string]error{}
 	var list []witness.Running
 	seen := map[string]bool{successor: true}
 	for i, open := range shown {
-		if s.recognizes(open) && !seen[open.id] {
+		if errs[i] != nil {
+			s.unanswered[s.nodes[i].String()] = errs[i]
+		}
+		if s.recognizes(open) && !seen[open.id] && !slices.Contains(s.retired, open.node) {
 			seen[open.id] = true
 			list = append(list, witness.Running{Service: open.id, Address: s.nodes[i].String()})
 		}
@@ -165,6 +208,7 @@ func (f *Follower) newSearch() *serviceSearch {
 		row, _, _ := tables.Authority.Get(tx) // the audit reports a bad row
 		s.addCerts([]byte(row.Cert))
 		s.addURLs(trustedNodeURLs(tx)...)
+		s.retired = slices.Collect(maps.Keys(retiredNodes(tx)))
 	})
 	return s
 }

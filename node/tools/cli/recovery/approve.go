@@ -50,7 +50,9 @@ func (a app) approveCmd() *cobra.Command {
 			"  * it continues the service that you trust, and every node with its secrets proves to run code that you know: that of\n" +
 			"    --pin, or else what members had listed in your follower's copy of the ledger.\n" +
 			"It must also continue the ledger as your follower verified it. --accept-loss gives missing transactions up.\n" +
-			"And no known address may show the earlier service with a primary. --accept-fork opens a second service beside it.\n\n" +
+			"And no known address may show the earlier service with a primary. --accept-fork opens a second service beside it.\n" +
+			"A node that is silent may still run, so the command names each, and asks whether it is off. With --yes, or without a\n" +
+			"terminal, it names them and goes on.\n\n" +
 			"With BACKUP it first rebuilds the working folder from your keys, as `recover start` does. `concordat up` then runs it.\n\n" +
 			"Exit code 3: the service is not open yet. Exit code 4: it failed a check.",
 		Example: "  concordat recover approve\n" +
@@ -126,6 +128,8 @@ type approveReport struct {
 	Open     bool   `json:"open"`
 	// Kept is the successor that the member agreed to, nil before that.
 	Kept *keptView `json:"recovery,omitempty"`
+	// Silent names the nodes that gave no answer when the member agreed.
+	Silent []string `json:"silent,omitempty"`
 	// Voted and ShareSubmitted tell what this run has sent.
 	Voted          bool   `json:"voted"`
 	ShareSubmitted bool   `json:"share_submitted"`
@@ -262,15 +266,29 @@ func (r *approval) review(ctx context.Context, n *contact) error {
 		kept.Memory, r.told[text] = append(kept.Memory, text), true
 	}
 	g.OnRisk = func(risk string) { kept.Risks = append(kept.Risks, risk) }
+	var silent []string
+	g.OnSilent = func(node string) { silent = append(silent, node) }
 	if kept.LostFrom, err = g.Check(ctx, n.info); err != nil {
 		return cmdutil.WithGuardExitCode(err)
 	}
 	kept.writeText(r.Err)
-	if !r.flags.yes && r.CanPrompt() && !r.Confirm(ctx, "Help to open this service?") {
+	for _, node := range silent {
+		r.tell(follow.SilenceWarning(node))
+	}
+	if !r.flags.yes && r.CanPrompt() && !r.Confirm(ctx, approvalQuestion(silent)) {
 		return errors.New("nothing was signed")
 	}
-	r.report.Kept = kept
+	r.report.Kept, r.report.Silent = kept, silent
 	return nil
+}
+
+// approvalQuestion takes one answer, also if nodes are silent, as scripts at a terminal expect.
+func approvalQuestion(silent []string) string {
+	const question = "Help to open this service?"
+	if len(silent) == 0 {
+		return question
+	}
+	return "Is each silent node off? Answer yes only if its operator has told you so.\n" + question
 }
 
 // newGuard returns the guard for a successor whose certificate may have come from a stranger.

@@ -15,3 +15,8 @@ func TestAnOvertakenBallotIsRetried(t *testing.T) {
 		fixture.Equal(t, isPassing(err), want, code)
 	}
 }
+
+func TestTheQuestionAsksAboutSilentNodes(t *testing.T) {
+	fixture.Equal(t, approvalQuestion(nil), "Help to open this service?")
+	fixture.Contains(t, approvalQuestion([]string{"a"}), "Is each silent node off?")
+}

@@ -1,0 +1,47 @@
+package follow
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"concordat/node/client"
+	"concordat/tests/fixture"
+)
+
+func TestOnlyASilentNodeIsNamed(t *testing.T) {
+	authority, _ := newAuthority(t)
+	s := foundRuledService(t)
+	next := s.recovered()
+	off := httptest.NewTLSServer(nil)
+	off.Close()
+	booting := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"node_id":"a","phase":"waiting"}`)
+	}))
+	defer booting.Close()
+	c := fixture.Must(client.New(client.Options{
+		URL: next.serveCertified(authority), ServiceCert: next.ServiceCert, Expired: true,
+	}))(t)
+	defer c.Close()
+	var lines []string
+	g := &Guard{Service: c, Notify: func(line string) { lines = append(lines, line) }}
+	g.KnownURLs = []string{
+		off.URL, strings.Replace(booting.URL, "http", "https", 1), s.serveCertified(authority),
+		s.serveCertified(authority, map[string]any{"primary_id": ""}),
+	}
+	fixture.Must(g.examine(t.Context(), next.Service.ID(), nil))(t)
+	fixture.SlicesEqual(t, lines, []string{SilenceWarning("the node at " + off.URL)})
+}
+
+func TestANodeWithSeveralAddressesIsNamedOnce(t *testing.T) {
+	var nodes []client.NodeInfo
+	fixture.Decode(t, []byte(`[
+		{"rpcInterfaces":{"i":{"publishedAddress":"a:1"},"j":{"publishedAddress":"a:2"}}},
+		{"rpcInterfaces":{"i":{"publishedAddress":"a:1"},"j":{"publishedAddress":"a:2"}}},
+		{"rpcInterfaces":{"i":{"publishedAddress":"b:1"},"j":{"publishedAddress":"b:2"}}}]`), &nodes)
+	fixture.SlicesEqual(t,
+		nameSilent([]string{"https://a:1", "https://a:2", "https://b:2", "https://c:1"}, nodes),
+		[]string{"the node at https://a:1 and https://a:2", "the node at https://c:1"})
+}
