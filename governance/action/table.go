@@ -358,13 +358,14 @@ var actionTable = []Action{
 	},
 	{
 		Name: "set_code_upgrade", Topic: Nodes,
-		About:         "Move all seats to listed code, then drop the other code",
+		About:         "Move all seats to listed code, and drop the other code after a trial",
 		titleTemplate: "Move all seats to new code",
 		describe:      describeCodeUpgrade, checkArgs: checkCodeUpgrade,
 		Fields: []Field{
 			{Name: "platform", Kind: Choice, Required: true, Choices: []string{"virtual", "sgx", "tdx", "azure-snp", "snp"}, Example: "snp", About: "where the nodes run"},
 			{Name: "measurement", Kind: Hex, Default: "unchanged", Example: "5fee…", About: "of the new code, on snp, sgx or tdx"},
 			{Name: "host_data", Kind: Hex, Default: "unchanged", Example: "9f86…", About: "of the new code, on virtual, snp or azure-snp"},
+			{Name: "trial_days", Kind: Number, Max: 365, Default: "7", Example: "14", About: "how long the old code stays listed after the last seat has moved"},
 		},
 	},
 	{

@@ -27,6 +27,7 @@ var fixes = []Fix{
 	{"actions.js", "forwarding_required is optional", []string{"op.forwarding_required !== undefined"}},
 	{"actions.js", "applications get the query as it was sent", []string{`"raw_query"`}},
 	{"models.js", "models may use concordat-onnx/2", []string{`"concordat-onnx/2"`}},
+	{"upgrade.js", "members choose how long an upgrade's trial lasts", []string{"trial_days", "MAX_TRIAL_DAYS"}},
 }
 
 // MissingFixes returns the fixes whose code a constitution lacks. It may have its own for them.

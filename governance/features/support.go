@@ -47,6 +47,12 @@ func (s Support) Lacks(tx *kv.Tx) (names []string) {
 	return names
 }
 
+// Without returns those of some features that a program does not have.
+func (s Support) Without(names []string) []string {
+	return slices.DeleteFunc(slices.Clone(names),
+		func(name string) bool { return slices.Contains(s.Features, name) })
+}
+
 // DeclarationMark begins the line in which a node declares its version and features. The line
 // follows the PEM block of the node's certificate request. Primaries of all releases copy that text
 // into the node's row, and keep it when they rewrite the row. They would drop a new field.

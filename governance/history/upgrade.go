@@ -20,7 +20,7 @@ func (x *entryCheck) checkUpgradeEnd() bool {
 		x.addDiscrepancy("the upgrade changes, but no proposal is accepted and %s", why)
 		return false
 	}
-	x.addEffect("the upgrade is complete: all seats run the new code")
+	x.addEffect("the upgrade is complete: all seats run the new code, and the old code is dropped")
 	return true
 }
 

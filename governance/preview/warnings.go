@@ -111,6 +111,7 @@ func (r *dryRun) runChecks() error {
 	r.checkOrganisations(after)
 	r.checkCertificates(after)
 	r.checkMeasurements(after)
+	r.checkTrial()
 	r.checkAuthority(after)
 	r.checkEndOfRecovery(after)
 	r.result.Warnings = append(r.result.Warnings, compareWithWrites(r.Tx).runChecks()...)

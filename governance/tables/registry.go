@@ -101,6 +101,7 @@ var All = []Table{
 	jsonCell[SeatingRecord](SeatingTable, Native),
 	jsonTable[[]byte](ApprovalsTable, Native),
 	jsonCell[AuthorityCerts](AuthorityTable, Native),
+	jsonCell[UpgradeTrial](UpgradeTrialTable, Native),
 	rawCell(LostTreeTable),
 	jsonCell[string](EndorsedOpeningTable, Native),
 	rawTable(legacyInternalValues),

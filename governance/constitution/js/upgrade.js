@@ -19,9 +19,14 @@
     tdx: { format: "INTEL_TDX_v1", lists: { measurement: "code_ids" } },
   };
 
+  const MAX_TRIAL_DAYS = 365;
+
   /** @param {Record<string, unknown> | undefined} args */
   const parseUpgrade = (args) => {
-    const { platform, ...code } = args ?? {};
+    const { platform, trial_days, ...code } = args ?? {};
+    if (trial_days !== undefined && !(Number.isInteger(trial_days) && Number(trial_days) >= 0 && Number(trial_days) <= MAX_TRIAL_DAYS)) {
+      throw new Error(`trial_days must be a whole number from 0 to ${MAX_TRIAL_DAYS}`);
+    }
     const on = Object.entries(PLATFORMS).find(([name]) => name === platform)?.[1];
     if (on === undefined) {
       throw new Error(`platform must be one of ${Object.keys(PLATFORMS)}`);
@@ -36,16 +41,16 @@
       }
       return { part, value, list: String(on.lists[part]) };
     });
-    return { format: on.format, parts };
+    return { format: on.format, parts, trial_days };
   };
 
   // The row names the old code, so code that members list later stays.
   actions.set(
     "set_code_upgrade",
     new Action(parseUpgrade, (args) => {
-      const { format, parts } = parseUpgrade(args);
+      const { format, parts, trial_days } = parseUpgrade(args);
       /** @type {Record<string, unknown>} */
-      const row = { format };
+      const row = trial_days === undefined ? { format } : { format, trial_days };
       for (const { part, value, list } of parts) {
         /** @type {string[]} */
         const listed = [];

@@ -1,7 +1,13 @@
 package operator
 
 import (
+	"maps"
+	"slices"
+	"time"
+
+	"concordat/governance/features"
 	"concordat/governance/tables"
+	"concordat/ledger/kv"
 	"concordat/node/http/frontend"
 )
 
@@ -13,13 +19,27 @@ type upgradeStatus struct {
 	SeatsLeft []string `json:"seats_left,omitempty"`
 	// Unlisted is set if members have removed the new code since.
 	Unlisted bool `json:"unlisted,omitempty"`
+	// TrialEnds is present once all seats have moved.
+	TrialEnds time.Time `json:"trial_ends,omitzero"`
+	// Features are those in use.
+	Features []string `json:"features,omitempty"`
+	// Nodes has the trusted nodes and the vacant seats whose programs are known.
+	Nodes []seatProgram `json:"nodes,omitempty"`
+}
+
+// seatProgram compares the program of a seat with the features in use.
+type seatProgram struct {
+	ID      string   `json:"node_id"`
+	Version string   `json:"version"`
+	Lacks   []string `json:"lacks,omitempty"`
 }
 
 var upgradeSchema = object(schemaMembers{
-	"seats_left?": list(hash), "unlisted?": flag,
+	"seats_left?": list(hash), "unlisted?": flag, "trial_ends?": text, "features?": list(text),
+	"nodes?": list(object(schemaMembers{"node_id": hash, "version": text, "lacks?": list(text)})),
 	"upgrade?": object(schemaMembers{
 		"format": text, "host_data?": text, "measurement?": text, "old_host_data?": list(text),
-		"old_measurements?": list(text),
+		"old_measurements?": list(text), "trial_days?": Schema{"type": "integer"},
 	}),
 })
 
@@ -33,5 +53,26 @@ func (h *handlers) getUpgrade(c *frontend.Context) error {
 	if err != nil {
 		return err
 	}
+	if service := h.Node.Service(); service != nil && c.Tx() != nil {
+		s.readTrial(c.Tx())
+		s.readFeatures(c.Tx(), service.Releases)
+	}
 	return c.JSON(s)
+}
+
+func (s *upgradeStatus) readTrial(tx *kv.Tx) {
+	const lastSecond = 253402300799 // of the year 9999, after which a time has no JSON
+	if _, trial := tables.ReadUpgrade(tx); trial != nil && trial.Ends > 0 {
+		s.TrialEnds = time.Unix(min(trial.Ends, lastSecond), 0).UTC()
+	}
+}
+
+func (s *upgradeStatus) readFeatures(tx *kv.Tx, releases *features.Releases) {
+	s.Features = features.Used(tx)
+	seats := features.Seats(tx)
+	for _, id := range slices.Sorted(maps.Keys(seats)) {
+		if program := releases.Support(seats[id]); program.Version != "" {
+			s.Nodes = append(s.Nodes, seatProgram{id, program.Version, program.Without(s.Features)})
+		}
+	}
 }

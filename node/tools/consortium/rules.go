@@ -29,7 +29,7 @@ func RuleInForce(ctx context.Context, c *client.Client, name string) (map[string
 	err := c.GetJSON(ctx, "/gov/service/rules"+apiVersion, &rules)
 	row := rules[name]
 	if isNotFound(err) {
-		row, err = fetchFromOverview(ctx, c, tables.Rules[name])
+		row, err = FetchFromOverview(ctx, c, tables.Rules[name])
 	}
 	if err != nil || row == nil {
 		return nil, err
@@ -47,8 +47,8 @@ func RuleInForce(ctx context.Context, c *client.Client, name string) (map[string
 	return args, nil
 }
 
-// fetchFromOverview returns the one row of a table as earlier releases show it, nil for none.
-func fetchFromOverview(ctx context.Context, c *client.Client, table string) ([]byte, error) {
+// FetchFromOverview returns the one row of a table as earlier releases show it, nil for none.
+func FetchFromOverview(ctx context.Context, c *client.Client, table string) ([]byte, error) {
 	var overview struct {
 		Decided []struct {
 			Table string

@@ -2,10 +2,14 @@ package health
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
+	"time"
 
+	"concordat/governance/features"
 	"concordat/governance/tables"
+	"concordat/node/boot"
 	"concordat/node/client"
 	"concordat/node/tools/roster"
 )
@@ -15,11 +19,30 @@ type Upgrade struct {
 	Upgrade   *tables.CodeUpgrade // nil if none is under way
 	SeatsLeft []string            `json:"seats_left"`
 	Unlisted  bool
+	// Nodes of 0.4.0 tell none of the following.
+	TrialEnds time.Time `json:"trial_ends"`
+	Features  []string  // those in use
+	Nodes     []SeatProgram
 
 	labels []string // of SeatsLeft
+	// listed names the code that may join, in words.
+	listed string
 	// hasSeveralCodes is all that tells of an upgrade under a release without this endpoint.
 	hasSeveralCodes bool
 }
+
+// SeatProgram compares the program of a node or vacant seat with the features in use.
+type SeatProgram struct {
+	ID      string `json:"node_id"`
+	Version string
+	Lacks   []string
+}
+
+// EndTrialCommand is the line that proposes to drop the old code.
+const EndTrialCommand = "concordat gov upgrade --end-trial --vote"
+
+// overdueAfter is how far the end of a trial may be from what this machine's clock expects.
+const overdueAfter = time.Hour
 
 // FetchUpgrade asks a node for the upgrade in force. Those of 0.3.0 and before respond with 404.
 func FetchUpgrade(ctx context.Context, c *client.Client) (u Upgrade, err error) {
@@ -27,14 +50,19 @@ func FetchUpgrade(ctx context.Context, c *client.Client) (u Upgrade, err error) 
 	return u, err
 }
 
-// fetchUpgrade leaves out what it cannot learn: an upgrade does not decide whether all is well.
+// fetchUpgrade leaves out what it cannot learn.
 func (f *Facts) fetchUpgrade(ctx context.Context, c *client.Client) {
 	u, _ := FetchUpgrade(ctx, c)
-	if u.Upgrade == nil {
-		p, err := c.JoinPolicy(ctx)
-		u.hasSeveralCodes = err == nil && max(len(p.Virtual.HostData), len(p.SNP.HostData),
-			len(p.SNP.Measurements), len(p.SGX.Measurements)) > 1
-	} else {
+	if p, err := c.JoinPolicy(ctx); err == nil {
+		lists := [][]string{
+			p.Virtual.HostData, slices.Sorted(maps.Keys(p.SNP.HostData)), p.SNP.Measurements,
+			p.SGX.Measurements,
+		}
+		u.listed = shortIDs(slices.Concat(lists...))
+		u.hasSeveralCodes = u.Upgrade == nil &&
+			slices.ContainsFunc(lists, func(list []string) bool { return len(list) > 1 })
+	}
+	if len(u.SeatsLeft) > 0 {
 		names, _ := roster.Fetch(ctx, c)
 		for _, id := range u.SeatsLeft {
 			u.labels = append(u.labels, quote(names.NodeLabel(id)))
@@ -44,9 +72,36 @@ func (f *Facts) fetchUpgrade(ctx context.Context, c *client.Client) {
 	f.Upgrade = u
 }
 
+// judgeUpgrade writes the line about an upgrade, and the tasks about the nodes' programs.
+func (s *Summary) judgeUpgrade(f *Facts, now time.Time) {
+	u := &f.Upgrade
+	s.Upgrade = describeUpgrade(f)
+	for _, n := range u.Nodes {
+		if node := "node " + shortIDs([]string{n.ID}); len(n.Lacks) > 0 {
+			s.report(Notice, node+" lacks a feature that the service uses")
+			s.addTask("%s runs %s, which ignores or misreads %s: restart it with a newer program, as `concordat upgrade plan` says, or have members stop using that", node, quote(n.Version), quote(features.Describe(n.Lacks)))
+		}
+	}
+	if u.Upgrade != nil && !u.TrialEnds.IsZero() {
+		length := time.Duration(u.Upgrade.Days()) * 24 * time.Hour
+		if left := u.TrialEnds.Sub(now); left < -overdueAfter || left > length+overdueAfter {
+			s.report(Notice, "the old code stays listed for longer than members voted")
+			s.addTask("by this machine's clock, the upgrade's trial does not end when it should: start a node that is down, check the nodes' clocks, or have members run `%s`", EndTrialCommand)
+		}
+	}
+	// The service keeps no record of a node whose code it refuses.
+	for _, seat := range f.Seats {
+		if f.isServing() && u.listed != "" && seat.Phase == boot.Waiting && seat.WaitingFor != "" {
+			s.report(Notice, "a node waits outside the service")
+			s.addTask("if the node at %s goes on waiting, compare its program with the code that members list (%s): the service refuses any other, as the node's log then says (InvalidQuote)", quote(seat.Address), u.listed)
+		}
+	}
+}
+
 // describeUpgrade says who must do what.
 func describeUpgrade(f *Facts) string {
 	isDown := func(p Progress) bool { return p.Status == tables.NodeTrusted && !p.IsAlive() }
+	hasDownNode := slices.ContainsFunc(f.Progress, isDown)
 	switch u := &f.Upgrade; {
 	case u.hasSeveralCodes:
 		return "more than one code may join: the new program's `concordat upgrade plan` says who does what next"
@@ -54,12 +109,36 @@ func describeUpgrade(f *Facts) string {
 		return ""
 	case u.Unlisted:
 		return "its code is no longer listed: members run `concordat gov upgrade` with the code that they want"
-	case f.VacantSeats > 0 && len(u.labels) > 0 || slices.ContainsFunc(f.Progress, isDown):
+	case !u.TrialEnds.IsZero() && (len(u.labels) == 0 || f.VacantSeats >= len(u.labels)):
+		return DescribeTrial(u.TrialEnds)
+	case f.VacantSeats > 0 && len(u.labels) > 0 || hasDownNode:
 		return "a seat is down: its operator starts the new program, or the old one if that fails; restart no other node, and see `concordat upgrade plan`"
 	case len(u.labels) > 0 && f.hasDisabledNode():
 		return "a node is stuck: restart no other node until it keeps up"
+	case len(u.labels) > 0 && f.countSeats() < MinFaultTolerantNodes:
+		return "the old code runs on " + strings.Join(u.labels, ", ") + "; no node can stop unnoticed here, so follow `concordat upgrade plan`"
 	case len(u.labels) > 0:
-		return "restart with the new program, one at a time: " + strings.Join(u.labels, ", ")
+		return "restart with the new program, one at a time: " + strings.Join(u.labels, ", ") +
+			"; or give the upgrade up, as `concordat upgrade plan` says"
 	}
-	return "all seats have moved, and the service is about to drop the old code"
+	return "all seats have moved, and the service is about to begin the trial, or to drop the old code"
+}
+
+// MinFaultTolerantNodes is the number of nodes below which none can stop while the service goes on.
+const MinFaultTolerantNodes = 3
+
+func (f *Facts) countSeats() (n int) {
+	for _, p := range f.Progress {
+		if p.Status == tables.NodeTrusted {
+			n++
+		}
+	}
+	return n + f.VacantSeats
+}
+
+// DescribeTrial says until when operators can go back, and how members end that.
+func DescribeTrial(ends time.Time) string {
+	return "the new code is on trial until " + ends.UTC().Format("2006-01-02 15:04 MST") +
+		", and a restart with the previous program goes back; after a security fix, members end the trial now: `" +
+		EndTrialCommand + "`"
 }

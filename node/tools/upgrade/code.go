@@ -1,12 +1,9 @@
 package upgrade
 
 import (
-	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"io"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
@@ -106,47 +103,59 @@ type RequestError string
 
 func (e RequestError) Error() string { return string(e) }
 
-// targetCode returns the code that a request names. Without any it is that of the upgrade in
-// force, or on the virtual platform this program.
-func (s *State) targetCode(r *Request) (Code, error) {
-	c, on := Code{strings.ToLower(r.Measurement), strings.ToLower(r.HostData)}, s.platform()
+// targetProgram returns the program that a request names. Without any it is that of the upgrade in
+// force, or on the virtual platform this one.
+func (s *State) targetProgram(r *Request) (program, error) {
+	c := program{Code: Code{strings.ToLower(r.Measurement), strings.ToLower(r.HostData)}}
+	on, isVoted := s.platform(), s.voted != nil && s.voted.Format == s.format
 	switch {
+	case r.EndTrial && (c.Code != Code{} || r.Program != "" || r.TrialDays != nil || r.Unattended):
+		return c, RequestError("--end-trial is about the upgrade in force: name no code and no other option")
+	case r.EndTrial && !isVoted:
+		return s.runningProgram()
+	case r.TrialDays != nil && (*r.TrialDays < 0 || *r.TrialDays > maxTrialDays):
+		return c, RequestError(fmt.Sprintf("a trial lasts from 0 to %d days", maxTrialDays))
 	case c.Measurement != "" && on.measurements == nil:
 		return c, RequestError("--measurement is not for nodes on the platform " + on.name + ": name the program's file, or --host-data")
 	case c.HostData != "" && on.hostData == nil:
 		return c, RequestError("--host-data is not for nodes on the platform " + on.name + ": name --measurement")
 	case !isDigest(c.Measurement) || !isDigest(c.HostData):
 		return c, RequestError("the new code is named by 64 or 96 hex digits: copy all that `concordat attest check` prints")
-	case c != Code{}:
+	case c.Code != Code{}:
 		return c, nil
-	case r.Program == "" && s.voted != nil && s.voted.Format == s.format:
-		return s.votedCode(), nil
+	case r.Program == "" && isVoted:
+		return s.programDuringUpgrade(r)
 	case s.format != tables.QuoteVirtual:
 		return c, RequestError("the nodes run on the platform " + on.name + ", where a file does not tell what members must trust: name --measurement or --host-data, as `concordat attest check` prints them")
 	}
 	return measureProgram(r.Program)
 }
 
+// runningProgram returns the code of all trusted nodes.
+func (s *State) runningProgram() (program, error) {
+	if len(s.trusted) == 0 || s.isMixed() {
+		return program{}, RequestError("members have voted for no upgrade, and the nodes run different code: name the one to keep, with --trial-days 0")
+	}
+	return program{Code: s.trusted[0].code}, nil
+}
+
+// programDuringUpgrade returns the voted code. But once all seats run that, a program that members
+// do not list stands for the next upgrade, such as a fix that comes out during the trial.
+func (s *State) programDuringUpgrade(r *Request) (program, error) {
+	voted := program{Code: s.votedCode()}
+	isLeft := func(n *node) bool { return !voted.matches(n.code) }
+	if r.EndTrial || s.format != tables.QuoteVirtual || slices.ContainsFunc(s.trusted, isLeft) {
+		return voted, nil
+	}
+	own, err := measureProgram("")
+	if err != nil || !slices.Contains(s.policy.Virtual.HostData, own.HostData) {
+		return own, err
+	}
+	return voted, nil
+}
+
 // isDigest accepts "", and SHA-256 and SHA-384 in hex.
 func isDigest(text string) bool {
 	b, err := hex.DecodeString(text)
 	return err == nil && (len(b) == 0 || len(b) == 32 || len(b) == 48)
-}
-
-// measureProgram returns the code of a program on the virtual platform. "" is this one.
-func measureProgram(program string) (c Code, err error) {
-	if program == "" {
-		program, err = os.Executable()
-	}
-	if err != nil {
-		return c, err
-	}
-	file, err := os.Open(program)
-	if err != nil {
-		return c, err
-	}
-	defer func() { _ = file.Close() }() // only read
-	h := sha256.New()
-	_, err = io.Copy(h, file)
-	return Code{HostData: fmt.Sprintf("%x", h.Sum(nil))}, err
 }

@@ -8,8 +8,11 @@ import (
 
 	"concordat/governance/action"
 	"concordat/governance/constitution"
+	"concordat/governance/features"
+	"concordat/governance/tables"
 	"concordat/ledger/base/escape"
 	"concordat/node/tools/consortium"
+	"concordat/node/tools/health"
 )
 
 // Step is one thing that members vote, operators do, or the service does by itself.
@@ -51,9 +54,32 @@ func (s *State) Plan() []Step {
 	if len(s.possible(s.dropCode())) > 0 { // the first vote does that
 		return steps
 	}
-	return append(steps, Step{
-		Who: ByService, Text: "The old code is dropped when all seats run the new one.",
-	})
+	if s.isOnTrial() {
+		return append(steps, Step{
+			Who: ByService, Done: true, Text: "The trial has begun. The old code is dropped at its end.",
+		})
+	}
+	return append(steps, Step{Who: ByService, Text: s.describeDrop()})
+}
+
+// plannedTrialDays returns the length of the trial after the votes of this plan.
+func (s *State) plannedTrialDays() int {
+	switch {
+	case s.support.Version == features.Release4: // its primaries know no trial
+		return 0
+	case s.trialDays != nil:
+		return *s.trialDays
+	case s.votedCode() == s.Code:
+		return s.voted.Days()
+	}
+	return tables.DefaultTrialDays
+}
+
+func (s *State) describeDrop() string {
+	if days := s.plannedTrialDays(); days > 0 {
+		return fmt.Sprintf("When all seats run the new code, a trial of %s begins. Then the old code is dropped.", escape.Plural(days, "day", "days"))
+	}
+	return "The old code is dropped when all seats run the new one."
 }
 
 // DescribeStepsLeft returns a line for each step that is not done, without the seat that the next
@@ -115,6 +141,9 @@ func (s *State) command() string {
 	if s.unattended {
 		line += " --unattended"
 	}
+	if s.trialDays != nil {
+		line += fmt.Sprint(" --trial-days ", *s.trialDays)
+	}
 	return line
 }
 
@@ -143,17 +172,18 @@ func (s *State) rank(n *node) int {
 func (s *State) seatStep(n *node, isFirst bool) Step {
 	step := Step{Who: ByOperators, Node: n.ID}
 	replace := "concordat node replace --old " + hexWord(n.ID)
-	command := "Join"
+	how := "with command.type Join in its configuration"
 	if s.auto || s.unattended { // with Join it would take no part after a power cut
-		command = "Auto"
+		how = "as after a reboot (`concordat up`, or a node with command.type Auto)"
 	}
+	seats := len(s.trusted) + len(s.vacant)
 	needsConfig := s.unattended && (s.network.Approval == nil || s.network.Approval.NotSealing > 0)
 	if needsConfig {
 		step.Commands = []string{"concordat upgrade config config.json --platform " + s.platform().name}
 	}
 	switch {
 	case n.isDead():
-		step.Text = fmt.Sprintf("Start the new program for %s, which is down, with the command %s", n, command)
+		step.Text = fmt.Sprintf("Start the new program for %s, which is down, %s", n, how)
 	case s.hasMoved(n) && n.IsDisabled():
 		step.Commands = []string{"concordat status --wait"}
 		step.Text = fmt.Sprintf("Restart no other node until %s keeps up. It is stuck (%s):", n, escape.Line(n.Stalled.Part))
@@ -161,12 +191,16 @@ func (s *State) seatStep(n *node, isFirst bool) Step {
 	case s.hasMoved(n):
 		step.Done, step.Commands, step.Text = true, nil, fmt.Sprintf("The new code runs on %s.", n)
 		return step
-	case len(s.trusted)+len(s.vacant) < minFaultTolerantNodes:
-		step.Text = fmt.Sprintf("Start the new program beside %s with the command %s, have members accept this proposal, and stop the old node when GET /node/network/removable_nodes names it:", n, command)
+	case seats == 2 && s.auto && s.network.Approval != nil && !needsConfig:
+		step.Text = fmt.Sprintf("Restart %s with the new program, %s. With two nodes that pauses the service, until it has recovered by itself:", n, how)
+		step.Commands = []string{"concordat status --wait"}
+		return step
+	case seats < health.MinFaultTolerantNodes:
+		step.Text = fmt.Sprintf("Start a second node with the new program beside %s, %s. Have members accept this proposal, and stop the old node when GET /node/network/removable_nodes names it:", n, how)
 		step.Commands = append(step.Commands, replace)
 		return step
 	default:
-		step.Text = fmt.Sprintf("Restart %s with the new program and the command %s", n, command)
+		step.Text = fmt.Sprintf("Restart %s with the new program, %s", n, how)
 	}
 	if needsConfig {
 		step.Text += ", which the first line sets"
@@ -192,9 +226,7 @@ func (s *State) seatStep(n *node, isFirst bool) Step {
 // Notes returns what members should know beside the steps.
 func (s *State) Notes() (notes []string) {
 	notes = DescribeConstitution(s.constitution, s.nextConstitution())
-	if s.voted != nil && s.votedCode() != s.Code {
-		notes = append(notes, "This gives up the upgrade that members voted for before.")
-	}
+	notes = slices.Concat(notes, s.describeFeatures(), s.describeWayBack())
 	if len(s.seatsLeft()) > 0 && !s.primaryKnowsUpgrades() {
 		notes = append(notes, "The primary is of an earlier release, so the first new node needs a vote of its own.",
 			"Restart all followers with the new program before the last node: older ones refuse the drop of the old code.")
@@ -204,6 +236,35 @@ func (s *State) Notes() (notes []string) {
 		notes = append(notes, "For each node that `concordat status` names under \"Power cut\": run `concordat upgrade config FILE`, restart it, and vote for `concordat node replace`.")
 	case !s.unattended && a == nil && len(s.seatsLeft()) > 0:
 		notes = append(notes, "This service needs its members after a power cut. --unattended changes that with the same restarts.")
+	}
+	return notes
+}
+
+// describeWayBack says how long operators can go back, and how members end that or give up.
+func (s *State) describeWayBack() (notes []string) {
+	isVoted, left := s.votedCode() == s.Code, s.seatsLeft()
+	switch {
+	case s.endTrial || s.isOnTrial() && s.trialDays != nil:
+		return nil
+	case s.isOnTrial():
+		return []string{"Note that " + health.DescribeTrial(s.trialEnds) + "."}
+	case s.voted != nil && !isVoted && !s.trialEnds.IsZero():
+		notes = append(notes, "This replaces the last upgrade, whose trial lasts until "+
+			s.trialEnds.Format("2006-01-02 15:04 MST")+". Its old code stays listed until this one's is dropped.")
+	case s.voted != nil && !isVoted:
+		notes = append(notes, "This gives up the upgrade that members voted for before.")
+	}
+	if len(left) == 0 {
+		return notes
+	}
+	if s.trialDays != nil && !s.canSetTrial() {
+		notes = append(notes, "WARNING: the constitution in force takes no --trial-days. Run this command again after the vote, or the trial lasts seven days.")
+	} else if days := s.plannedTrialDays(); days > 0 {
+		notes = append(notes, fmt.Sprintf("The old code stays listed for %s after the last restart, so that operators can go back. If this upgrade fixes a security flaw, end that trial at once: %s", escape.Plural(days, "day", "days"), health.EndTrialCommand))
+	}
+	if old := left[len(left)-1].code; len(s.listCode()) == 0 && old != (Code{}) {
+		back := State{Code: old}
+		notes = append(notes, "If operators have gone back for good, members give this upgrade up, which removes its code from the list: "+back.command()+" --vote")
 	}
 	return notes
 }

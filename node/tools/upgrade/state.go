@@ -4,7 +4,9 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"concordat/governance/features"
 	"concordat/governance/tables"
 	"concordat/ledger/base/escape"
 	"concordat/ledger/base/silence"
@@ -28,6 +31,11 @@ type Request struct {
 	Program string
 	// Unattended also prepares the service to come back from a power cut by itself.
 	Unattended bool
+	// TrialDays is how long the old code stays listed after the last seat has moved. Nil: as voted,
+	// or the default.
+	TrialDays *int
+	// EndTrial asks for nothing but the drop of the old code.
+	EndTrial bool
 	// Folder is the organisation's. Its invitation has the cards for missing records. It may be "".
 	Folder string
 }
@@ -36,6 +44,12 @@ type Request struct {
 type State struct {
 	// Code is the new one.
 	Code Code
+
+	support   features.Support // of Code; without a version if that is not known
+	features  []string         // in use; nil if no node tells
+	trialDays *int             // requested
+	endTrial  bool
+	trialEnds time.Time // zero until the trial has begun
 
 	now          time.Time
 	unattended   bool
@@ -66,6 +80,7 @@ type node struct {
 
 	label, address string
 	code           Code
+	program        health.SeatProgram // zero if no node tells
 	// knowsUpgrades: its program acts on set_code_upgrade. Those up to 0.3.0 do not.
 	knowsUpgrades bool
 }
@@ -84,7 +99,10 @@ func (s *State) platform() platform { return platforms[s.format] }
 
 // Fetch asks a service how far it is on the way to the requested code.
 func Fetch(ctx context.Context, c *client.Client, r *Request) (s *State, err error) {
-	s = &State{now: time.Now(), unattended: r.Unattended}
+	s = &State{now: time.Now(), unattended: r.Unattended, trialDays: r.TrialDays}
+	if r.EndTrial {
+		s.endTrial, s.trialDays = true, new(0)
+	}
 	for _, fetch := range []func(context.Context, *client.Client) error{
 		s.fetchRules, s.fetchNodes, s.fetchRunningCode, s.fetchWaitingCode, s.fetchVacantSeats,
 		s.fetchUpgrade,
@@ -99,8 +117,12 @@ func Fetch(ctx context.Context, c *client.Client, r *Request) (s *State, err err
 	if err != nil {
 		return nil, err
 	}
-	s.Code, err = s.targetCode(r)
-	return s, err
+	target, err := s.targetProgram(r)
+	if err != nil {
+		return nil, err
+	}
+	s.Code, s.support = target.Code, target.support
+	return s, s.checkFeatures()
 }
 
 const govVersion = "?api-version=2024-07-01"
@@ -235,16 +257,45 @@ func (s *State) fetchUpgrade(ctx context.Context, c *client.Client) error {
 	if err != nil && !client.NotThere(err) {
 		return err
 	}
-	s.voted = u.Upgrade
-	isMixed := slices.ContainsFunc(s.trusted,
-		func(n *node) bool { return n.code != s.trusted[0].code })
+	s.adopt(&u)
 	for _, n := range s.trusted {
 		n.knowsUpgrades = err == nil
-		if isMixed && !n.isDead() {
+		if s.isMixed() && !n.isDead() {
 			s.probeUpgrade(ctx, c.At("https://"+n.address), n)
 		}
 	}
+	if s.voted == nil && err != nil {
+		s.voted = fetchUpgradeRow(ctx, c)
+	}
 	return nil
+}
+
+func (s *State) isMixed() bool {
+	return slices.ContainsFunc(s.trusted, func(n *node) bool { return n.code != s.trusted[0].code })
+}
+
+// adopt takes from a node's response what is not known yet.
+func (s *State) adopt(u *health.Upgrade) {
+	s.voted, s.trialEnds = cmp.Or(s.voted, u.Upgrade), cmp.Or(s.trialEnds, u.TrialEnds)
+	if s.features == nil {
+		s.features = u.Features
+	}
+	for _, n := range slices.Concat(s.trusted, s.vacant) {
+		isOwn := func(p health.SeatProgram) bool { return p.ID == n.ID }
+		if i := slices.IndexFunc(u.Nodes, isOwn); i >= 0 {
+			n.program = u.Nodes[i]
+		}
+	}
+}
+
+// fetchUpgradeRow asks nodes that know no upgrades, as they do after members went back to them. It
+// returns nil if they do not tell.
+func fetchUpgradeRow(ctx context.Context, c *client.Client) (u *tables.CodeUpgrade) {
+	row, err := consortium.FetchFromOverview(ctx, c, tables.CodeUpgradeTable)
+	if err != nil || json.Unmarshal(row, &u) != nil {
+		return nil
+	}
+	return u
 }
 
 func (s *State) probeUpgrade(ctx context.Context, c *client.Client, n *node) {
@@ -254,7 +305,5 @@ func (s *State) probeUpgrade(ctx context.Context, c *client.Client, n *node) {
 	if err == nil || client.NotThere(err) {
 		n.knowsUpgrades = err == nil
 	}
-	if s.voted == nil {
-		s.voted = u.Upgrade
-	}
+	s.adopt(&u)
 }

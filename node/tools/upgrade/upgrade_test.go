@@ -7,9 +7,11 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"concordat/governance/action"
 	"concordat/governance/constitution"
+	"concordat/governance/features"
 	"concordat/governance/tables"
 	"concordat/node/client"
 	"concordat/node/config"
@@ -60,6 +62,9 @@ func allMoved(s *State) {
 func restarted(s *State)  { s.trusted[1].Stopped, s.waiting = true, []*node{newNode("b", newCode)} }
 func noRule(s *State)     { s.network.Replacements = nil }
 func backwards(s *State)  { s.Code = oldCode }
+func onTrial(s *State)    { voted(s); allMoved(s); s.trialEnds = time.Unix(1e9, 0).UTC() }
+func endTrial(s *State)   { s.endTrial, s.trialDays = true, new(0) }
+func longTrial(s *State)  { s.trialDays = new(30) }
 func unattended(s *State) { s.unattended = true }
 
 // nextNames returns the actions of the next vote, whose arguments must be valid.
@@ -86,20 +91,26 @@ func TestTheNextVote(t *testing.T) {
 		changes
 		want string
 	}{
-		"the only one":            {nil, begin},
-		"without a rule":          {changes{noRule}, begin + " set_node_replacement"},
-		"with few uses left":      {changes{func(s *State) { s.network.Replacements.Left, s.rule = 2, args{"uses": 9} }}, begin + " set_node_replacement"},
-		"without virtual actions": {changes{func(s *State) { s.constitution = constitution.Default() }}, "set_constitution"},
-		"a restart needs none":    {changes{voted, restarted}, ""},
-		"unless there is no rule": {changes{voted, restarted, noRule}, seat + " set_node_replacement"},
-		"or the row differs":      {changes{voted, restarted, func(s *State) { s.waiting[0].WaitsBecause = "let members trust it" }}, seat},
-		"the drop needs none":     {changes{voted, allMoved}, ""},
-		"unless none was voted":   {changes{listed, allMoved}, "remove_virtual_host_data"},
-		"given up at once":        {changes{voted, backwards}, drop},
-		"given up later":          {changes{voted, backwards, func(s *State) { s.trusted[1].code = newCode }}, "set_code_upgrade"},
-		"a second upgrade":        {changes{voted, func(s *State) { s.Code.HostData = strings.Repeat("2", 64) }}, begin},
-		"nothing to do":           {changes{backwards, noRule}, ""},
-		"unattended":              {changes{backwards, unattended}, "set_recovery_approval set_certificate_authority"},
+		"the only one":             {nil, begin},
+		"without a rule":           {changes{noRule}, begin + " set_node_replacement"},
+		"with few uses left":       {changes{func(s *State) { s.network.Replacements.Left, s.rule = 2, args{"uses": 9} }}, begin + " set_node_replacement"},
+		"without virtual actions":  {changes{func(s *State) { s.constitution = constitution.Default() }}, "set_constitution"},
+		"a restart needs none":     {changes{voted, restarted}, ""},
+		"unless there is no rule":  {changes{voted, restarted, noRule}, seat + " set_node_replacement"},
+		"or the row differs":       {changes{voted, restarted, func(s *State) { s.waiting[0].WaitsBecause = "let members trust it" }}, seat},
+		"the drop needs none":      {changes{voted, allMoved}, ""},
+		"unless none was voted":    {changes{listed, allMoved}, "remove_virtual_host_data"},
+		"given up at once":         {changes{voted, backwards}, drop},
+		"given up later":           {changes{voted, backwards, func(s *State) { s.trusted[1].code = newCode }}, "set_code_upgrade"},
+		"a second upgrade":         {changes{voted, func(s *State) { s.Code.HostData = strings.Repeat("2", 64) }}, begin},
+		"a trial needs none":       {changes{onTrial}, ""},
+		"its end":                  {changes{onTrial, endTrial, noRule}, drop},
+		"its end before it begins": {changes{voted, endTrial}, "set_code_upgrade"},
+		"another length":           {changes{onTrial, longTrial}, "set_code_upgrade"},
+		"the same length":          {changes{onTrial, func(s *State) { s.trialDays = new(7) }}, ""},
+		"back to older nodes":      {changes{voted, allMoved, olderNodes}, drop},
+		"nothing to do":            {changes{backwards, noRule}, ""},
+		"unattended":               {changes{backwards, unattended}, "set_recovery_approval set_certificate_authority"},
 
 		"older: first":              {changes{olderNodes, olderRules, unattended}, "add_virtual_host_data set_constitution"},
 		"older: before a restart":   {changes{olderNodes, listed}, ""},
@@ -156,11 +167,13 @@ func TestEachPlatformHasOneVote(t *testing.T) {
 func TestThePlanMovesDeadNodesFirstAndThePrimaryLast(t *testing.T) {
 	s := newState()
 	s.trusted[2].Stopped, s.auto = true, true
-	for i, want := range []string{"gov upgrade --host-data 1111", "c:1, which is down", "Restart b", "a:1 with the new program and the command Auto.", "is dropped"} {
+	for i, want := range []string{"gov upgrade --host-data 1111", "c:1, which is down", "Restart b", "a:1 with the new program, as after a reboot (`concordat up`", "a trial of 7 days"} {
 		fixture.Contains(t, s.DescribeStepsLeft()[i], want)
 	}
-	s.trusted, s.auto = s.trusted[:2], false
-	fixture.Contains(t, s.DescribeStepsLeft()[1], "beside b at b:1 with the command Join")
+	s.trusted, s.network.Approval = s.trusted[:2], &health.ApprovalRule{}
+	fixture.Contains(t, s.DescribeStepsLeft()[1], "Restart b", "pauses the service")
+	s.auto = false
+	fixture.Contains(t, s.DescribeStepsLeft()[1], "beside b at b:1, with command.type Join")
 	s.constitution = constitution.Default()
 	fixture.Contains(t, s.DescribeStepsLeft()[1], "only the new constitution")
 }
@@ -188,16 +201,70 @@ func TestTargetCode(t *testing.T) {
 		{tables.QuoteSGX, Code{digest[:8], ""}, Code{}},
 		{tables.QuoteTDX, Code{"", digest}, Code{}},
 	} {
-		got, err := (&State{format: c.on}).targetCode(&Request{Code: c.given, Program: program})
+		got, err := (&State{format: c.on}).targetProgram(&Request{Code: c.given, Program: program})
 		_, misused := errors.AsType[RequestError](err)
-		if misused != (c.want == Code{}) || err == nil && got != c.want {
+		if misused != (c.want == Code{}) || err == nil && got.Code != c.want {
 			t.Errorf("%s, %+v: %v, %v", c.on, c.given, got, err)
 		}
 	}
 	s := newState()
 	voted(s)
-	fixture.Fails(t, fixture.Err(s.targetCode(&Request{Program: program + "2"})), os.ErrNotExist)
-	fixture.Equal(t, fixture.Must(s.targetCode(&Request{}))(t), newCode)
+	fixture.Fails(t, fixture.Err(s.targetProgram(&Request{Program: program + "2"})), os.ErrNotExist)
+	fixture.Equal(t, fixture.Must(s.targetProgram(&Request{}))(t).Code, newCode)
+
+	onTrial(s)
+	own := fixture.Must(measureProgram(""))(t).Code
+	fixture.Equal(t, fixture.Must(s.targetProgram(&Request{}))(t).Code, own, "a fix during the trial")
+	fixture.Equal(t, fixture.Must(s.targetProgram(&Request{EndTrial: true}))(t).Code, newCode)
+	s.policy.Virtual.HostData[0] = own.HostData
+	fixture.Equal(t, fixture.Must(s.targetProgram(&Request{}))(t).Code, newCode, "the old program asks")
+	for _, r := range []Request{{EndTrial: true, Code: oldCode}, {TrialDays: new(-1)}, {TrialDays: new(366)}} {
+		fixture.Fails(t, fixture.Err(s.targetProgram(&r)), "trial")
+	}
+	s = newState()
+	fixture.Equal(t, fixture.Must(s.targetProgram(&Request{EndTrial: true}))(t).Code, oldCode)
+	s.trusted[1].code = newCode
+	fixture.Fails(t, fixture.Err(s.targetProgram(&Request{EndTrial: true})), "no upgrade")
+}
+
+func TestAProgramThatLacksAFeatureInUseIsRefused(t *testing.T) {
+	gap := strings.Repeat(".", 32<<10-len(tables.NodesInfo)-5) // the next mark spans two writes
+	for content, want := range map[string]string{
+		tables.NodesInfo + gap + tables.BuiltinAppTable:    "0.3.0, and lacks provable (since 0.4.0), signed_target",
+		tables.CodeUpgradeTable + tables.BuiltinAppTable:   "0.4.0, and lacks signed_target",
+		tables.CodeUpgradeTable + features.DeclarationMark: "",
+		"#!/bin/sh": "",
+	} {
+		s := newState()
+		s.features = []string{"provable", "signed_target"}
+		s.support = fixture.Must(measureProgram(fixture.Save(t, "program", content)))(t).support
+		if want == "" {
+			fixture.Check(t, s.checkFeatures())
+			fixture.Contains(t, strings.Join(s.Notes(), " "), "uses provable, signed_target", "gets no seat")
+			continue
+		}
+		fixture.Fails(t, s.checkFeatures(), want)
+		s.trusted[1].program.Lacks = s.features // an earlier primary let that in
+		fixture.Check(t, s.checkFeatures())
+		fixture.Contains(t, strings.Join(s.Notes(), " "), "WARNING: the program of b")
+	}
+}
+
+func TestThePlanShowsTheWayBack(t *testing.T) {
+	s := newState()
+	fixture.Contains(t, strings.Join(s.Notes(), " "), "listed for 7 days", "security flaw", "--end-trial")
+	voted(s)
+	fixture.Contains(t, strings.Join(s.Notes(), " "), "gone back", "--host-data "+oldCode.HostData)
+	onTrial(s)
+	fixture.Contains(t, strings.Join(s.Notes(), " "), "on trial until 2001-09-09 01:46 UTC")
+	fixture.Equal(t, len(s.DescribeStepsLeft()), 0)
+
+	s = newState()
+	longTrial(s)
+	fixture.Contains(t, string(s.NextProposal()), `"trial_days":30`)
+	s.constitution = strings.ReplaceAll(s.constitution, "trial_days", "days")
+	fixture.Equal(t, s.beginUpgrade()[0].Args["trial_days"], nil)
+	fixture.Contains(t, strings.Join(s.Notes(), " "), "takes no --trial-days")
 }
 
 func TestUnattendedConfig(t *testing.T) {

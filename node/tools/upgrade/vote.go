@@ -11,6 +11,7 @@ import (
 	"concordat/governance/constitution"
 	"concordat/governance/tables"
 	"concordat/node/tools/consortium"
+	"concordat/node/tools/health"
 )
 
 type args = map[string]any
@@ -18,8 +19,7 @@ type args = map[string]any
 const (
 	setUpgrade     = "set_code_upgrade"
 	setReplacement = "set_node_replacement"
-	// minFaultTolerantNodes is the number of nodes below which none may stop.
-	minFaultTolerantNodes = 3
+	maxTrialDays   = 365
 	// These are as in a founded service.
 	unattendedUses, certificateDays = 1000, 90
 )
@@ -38,6 +38,9 @@ func (s *State) NextProposal() []byte {
 // nextActions returns all that can be decided now. The constitution in force runs the whole
 // proposal, so an action that only the new one has waits for the next vote.
 func (s *State) nextActions() []consortium.Step {
+	if s.endTrial {
+		return s.possible(append(s.dropCode(), s.beginUpgrade()...))
+	}
 	listing := s.possible(s.listCode())
 	if len(listing) < len(s.listCode()) {
 		return s.updateConstitution()
@@ -116,11 +119,15 @@ func (s *State) primary() *node {
 func (s *State) primaryKnowsUpgrades() bool { return s.primary().knowsUpgrades }
 
 func (s *State) beginUpgrade() []consortium.Step {
-	if s.votedCode() == s.Code || len(s.seatsLeft()) == 0 ||
-		len(s.listCode())+len(s.unlistOtherCode()) == 0 && s.voted == nil {
+	isNeeded := s.votedCode() != s.Code && len(s.seatsLeft()) > 0 &&
+		(len(s.listCode())+len(s.unlistOtherCode()) > 0 || s.voted != nil)
+	if !isNeeded && !s.changesTrial() {
 		return nil
 	}
 	a := args{"platform": s.platform().name}
+	if s.trialDays != nil && s.canSetTrial() {
+		a["trial_days"] = *s.trialDays
+	}
 	if s.Code.Measurement != "" {
 		a["measurement"] = s.Code.Measurement
 	}
@@ -130,10 +137,29 @@ func (s *State) beginUpgrade() []consortium.Step {
 	return act(setUpgrade, a)
 }
 
-// dropCode removes the other code once all seats have moved, if the service does not do that. So it
-// also gives up an upgrade that no seat has taken.
+// canSetTrial reports whether the constitution in force takes the length of a trial.
+func (s *State) canSetTrial() bool { return strings.Contains(s.constitution, "trial_days") }
+
+// changesTrial reports whether the upgrade in force needs another length of its trial.
+func (s *State) changesTrial() bool {
+	return s.votedCode() == s.Code && s.trialDays != nil && *s.trialDays != s.voted.Days() &&
+		s.canSetTrial() && len(s.dropCode()) == 0
+}
+
+// isOnTrial reports whether all seats run the new code, and the service keeps the old one listed.
+func (s *State) isOnTrial() bool {
+	return s.votedCode() == s.Code && !s.trialEnds.IsZero() && len(s.seatsLeft()) == 0
+}
+
+// TrialEnds returns when the service drops the old code; zero until all seats have moved.
+func (s *State) TrialEnds() time.Time { return s.trialEnds }
+
+// dropCode removes the other code once all seats have moved, if the service does not do that, or
+// members want no trial. So it also gives up an upgrade that no seat has taken.
 func (s *State) dropCode() []consortium.Step {
-	if len(s.seatsLeft()) > 0 || s.votedCode() == s.Code && s.primaryKnowsUpgrades() {
+	wantsNoTrial := s.trialDays != nil && *s.trialDays == 0
+	if len(s.seatsLeft()) > 0 ||
+		s.votedCode() == s.Code && s.primaryKnowsUpgrades() && !wantsNoTrial {
 		return nil
 	}
 	actions := s.unlistOtherCode()
@@ -147,7 +173,7 @@ func (s *State) dropCode() []consortium.Step {
 // possible. A rule in force keeps its terms. A new one lasts for the way there and back.
 func (s *State) replacementRule() []consortium.Step {
 	inForce, seats := s.network.Replacements, slices.Concat(s.trusted, s.vacant)
-	if len(seats) < minFaultTolerantNodes || inForce != nil &&
+	if len(seats) < health.MinFaultTolerantNodes || inForce != nil &&
 		(inForce.Left >= max(len(s.seatsLeft()), 1) || s.rule == nil) {
 		return nil
 	}

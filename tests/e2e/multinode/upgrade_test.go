@@ -50,9 +50,11 @@ func TestAnUpgradeNodeByNode(t *testing.T) {
 	if !led[false] || !led[true] {
 		t.Errorf("both versions should have led: %v", led)
 	}
-	service.Wait(w, "the old code is dropped", func() bool {
+	service.Wait(w, "the trial begins", func() bool {
 		return strings.Contains(w.runShell("concordat upgrade plan"), "The upgrade is complete.")
 	})
+	fixture.Contains(t, w.runShell("concordat gov upgrade --end-trial --vote"+memberFlags,
+		"concordat upgrade plan"), "No other code may join.")
 	service.CompareLedgerFiles(w, w.Nodes())
 	w.auditLedgers()
 }

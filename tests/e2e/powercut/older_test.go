@@ -36,6 +36,7 @@ func TestAServiceOfTheSecondReleaseBecomesUnattended(t *testing.T) {
 		c.waitOpen(len(c.orgs))
 	}
 	c.checkUpgraded()
+	c.endTrial()
 	for _, o := range c.orgs {
 		o.Follower = o.Start("concordat follow --allow virtual")
 	}
@@ -52,7 +53,7 @@ func TestAServiceOfTheSecondReleaseBecomesUnattended(t *testing.T) {
 	c.cut()
 	c.start(c.orgs...)
 	c.checkWell()
-	fixture.Contains(t, c.audit(), "the upgrade is complete", "approved_opening")
+	fixture.Contains(t, c.audit(), "approved_opening")
 }
 
 func (c *consortium) connect(cert string) {

@@ -1,6 +1,7 @@
 package powercut
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"os"
 	"strings"
@@ -22,14 +23,14 @@ func TestPowerCutsDuringAnUpgrade(t *testing.T) {
 	t.Run("0.3.0", func(t *testing.T) { upgradeWithPowerCuts(t, revision.Third) })
 }
 
-func upgradeWithPowerCuts(t *testing.T, release string) {
-	t.Parallel()
-	released := fixture.Must(revision.Build(fixture.Root(t), release, "./node/cmd/concordat"))(t)
+// foundWithRelease returns a service of a release, whose followers run this program.
+func foundWithRelease(t *testing.T, release string) (c *consortium, released string) {
+	released = fixture.Must(revision.Build(fixture.Root(t), release, "./node/cmd/concordat"))(t)
 	list := newOrgs(t)
 	for _, o := range list {
 		o.Program, o.NodeProgram = released, released
 	}
-	c := foundWith(t, list)
+	c = foundWith(t, list)
 	for _, o := range list {
 		o.WaitFollowing()
 		o.Follower.Signal(os.Interrupt)
@@ -37,6 +38,13 @@ func upgradeWithPowerCuts(t *testing.T, release string) {
 		o.Program = ""
 		o.StartFollower()
 	}
+	return c, released
+}
+
+func upgradeWithPowerCuts(t *testing.T, release string) {
+	t.Parallel()
+	c, _ := foundWithRelease(t, release)
+	list := c.orgs
 	c.waitPrints("concordat upgrade plan", "it can be carried out")
 	if release == revision.Third {
 		c.waitPrints("concordat upgrade plan", "the default of 0.3.0")
@@ -60,12 +68,79 @@ func upgradeWithPowerCuts(t *testing.T, release string) {
 		}
 	}
 	c.checkUpgraded()
+	c.endTrial()
 	for _, o := range fixture.Must(roster.Fetch(t.Context(), c.clients[0]))(t) {
 		fixture.Equal(t, o.Recorded, true, o.Name)
 	}
 	history := c.audit()
 	fixture.Equal(t, strings.Count(history, `"kind":"approved_opening"`), len(list))
-	fixture.Contains(t, history, "the upgrade is complete")
+}
+
+// After the last restart, one node and then all go back to the previous release. A feature that
+// this lacks waits for the nodes, ends the trial, and then keeps the old program from its seat.
+func TestTheWayBackFromAnUpgrade(t *testing.T) {
+	t.Parallel()
+	c, released := foundWithRelease(t, revision.Fourth)
+	bob, carol := c.orgs[1], c.orgs[2]
+	deploy := "concordat gov new set_js_app --vote --output id --app " + service.WriteApp(t,
+		strings.Replace(endpoints, `"mode": "readonly"`, `"mode": "readonly", "signed_target": true`, 1), module)
+	c.voteUpgrade("")
+	c.restartWith("", c.orgs...)
+	c.waitPrints("concordat status", "on trial until", "all is well")
+
+	c.restartWith(released, carol)
+	c.waitPrints("concordat status", "one at a time: carol's node")
+	c.poll("the deployment waits", func() error {
+		if r := bob.Run(strings.Replace(deploy, "--vote --output id", "--dry-run", 1)); !strings.Contains(r.Out+r.Errs, "lacks signed_target") {
+			return fmt.Errorf("it prints:\n%s%s", r.Out, r.Errs)
+		}
+		return nil
+	})
+	c.restartWith("", carol)
+	c.waitPrints("concordat upgrade plan", "on trial until", "The upgrade is complete.")
+
+	for _, o := range c.orgs {
+		o.Program, o.NodeProgram = released, released
+	}
+	c.cutWithFollowers()
+	c.checkWell()
+
+	for _, o := range c.orgs {
+		o.Program = ""
+	}
+	c.waitPrints("concordat upgrade plan", "gone back for good")
+	c.restartWith("", c.orgs...)
+	c.waitPrints("concordat status", "on trial until")
+	id := strings.TrimSpace(bob.Run(deploy).Exits(0).Out)
+	carol.Run("concordat gov diff " + id).Prints("EndsTrial")
+	carol.Run("concordat gov vote --yes " + id).Exits(0).Prints("Accepted")
+	c.waitPrints("concordat upgrade plan", "No other code may join.")
+	fixture.Contains(t, bob.Run("concordat gov upgrade --vote "+released).Exits(4).Errs, "0.4.0, and lacks signed_target")
+
+	carol.NodeProgram = released
+	c.restart(carol)
+	c.waitPrints("concordat status", "compare its program with the code that members list")
+	c.voteUpgrade(fmt.Sprintf("--host-data %x", sha256.Sum256(fixture.File(t, released))))
+	c.waitPrints("concordat status", "gets no seat, because its program", "lacks signed_target")
+	c.restartWith("", carol)
+	fixture.Contains(t, c.audit(), "the upgrade is complete")
+}
+
+// restartWith restarts nodes with a program, one after the other. "" is this one.
+func (c *consortium) restartWith(program string, list ...*orgs.Org) {
+	for _, o := range list {
+		o.NodeProgram = program
+		c.restart(o)
+		o.Node.WaitOutput("this node is part of the service")
+		c.waitOpen(len(c.orgs))
+	}
+}
+
+// endTrial drops the old code by a vote.
+func (c *consortium) endTrial() {
+	c.Helper()
+	c.voteUpgrade("--end-trial")
+	c.waitPrints("concordat upgrade plan", "No other code may join.")
 }
 
 // An upgrade to code that does not start is given up. Package years has one that succeeds.
@@ -127,7 +202,7 @@ func (c *consortium) voteUpgrade(args string) {
 	c.orgs[2].Run("concordat gov vote " + strings.TrimSpace(r.Out)).Exits(0).Prints("Accepted")
 }
 
-// checkUpgraded demands that the service has only this program, and today's constitution.
+// checkUpgraded demands that all nodes run this program, and today's constitution.
 func (c *consortium) checkUpgraded() {
 	c.Helper()
 	c.waitPrints("concordat upgrade plan", "The upgrade is complete.")

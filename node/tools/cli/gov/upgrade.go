@@ -21,12 +21,15 @@ func (a app) upgradeCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "upgrade [PROGRAM]",
 		Short: "Propose that all nodes move to new code",
-		Long: "One proposal lists the new code, updates the constitution, and lets each seat take the new code. The service drops the\n" +
-			"old code when the last seat has moved. The new code is the one named, that of the upgrade under way, or this program.\n" +
+		Long: "One proposal lists the new code, updates the constitution, and lets each seat take the new code. The new code is the one\n" +
+			"named, that of the upgrade under way, or this program. When the last seat has moved, a trial begins, in which operators\n" +
+			"can go back. Then the service drops the old code. After a security fix, end the trial at once with --end-trial.\n" +
 			"Name the old code to give an upgrade up. Without --vote, --dry-run or a member's flags, it prints the proposal.\n" +
-			"If nodes of an earlier release need a further vote, run it again. Exit code 3 means that the next step is no vote.",
+			"If nodes of an earlier release need a further vote, run it again. Exit code 3 means that the next step is no vote,\n" +
+			"and 4 that the program lacks a feature that the service uses.",
 		Example: "  concordat gov upgrade /usr/bin/concordat-node --vote\n" +
-			"  concordat gov upgrade --measurement 5fee… --dry-run",
+			"  concordat gov upgrade --measurement 5fee… --dry-run\n" +
+			"  concordat gov upgrade --end-trial --vote",
 		Args: cmdutil.AtMostOne("the new program"),
 		RunE: func(c *cobra.Command, args []string) error {
 			service, err := f.Connect()
@@ -58,11 +61,12 @@ func (a app) proposeUpgrade(ctx context.Context, f *proposeFlags, s *upgrade.Sta
 	case text == nil && a.Output == "id":
 		return nil
 	case text == nil:
+		a.printNotes(s.Notes())
 		return a.Print(map[string]bool{"done": true}, func(w io.Writer) {
 			fmt.Fprintln(w, "The upgrade is complete.")
 		})
 	}
-	text, err := f.note.WithTitle("Upgrade to %.8s", s.Code.Measurement+s.Code.HostData).AddTo(text)
+	text, err := f.note.WithTitle("%s", s.Title()).AddTo(text)
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"concordat/governance/tables"
 	"concordat/ledger/base/atomicfile"
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
@@ -22,7 +23,10 @@ import (
 )
 
 // UpgradeFlags name the new code, for `upgrade plan` and `gov upgrade`.
-type UpgradeFlags struct{ request upgrade.Request }
+type UpgradeFlags struct {
+	request   upgrade.Request
+	trialDays int
+}
 
 // AddFlags declares the flags.
 func (f *UpgradeFlags) AddFlags(c *cobra.Command) {
@@ -32,6 +36,10 @@ func (f *UpgradeFlags) AddFlags(c *cobra.Command) {
 		"of the new code, on SEV-SNP; on the virtual platform the program's SHA-256")
 	c.Flags().BoolVar(&r.Unattended, "unattended", false,
 		"also prepare the service to come back from a power cut by itself")
+	c.Flags().IntVar(&f.trialDays, "trial-days", tables.DefaultTrialDays,
+		"how long the old code stays listed after the last restart")
+	c.Flags().BoolVar(&r.EndTrial, "end-trial", false,
+		"drop the old code now, as members must after a security fix")
 }
 
 // Fetch asks the service how far the upgrade is. args may name the new program.
@@ -41,10 +49,16 @@ func (f *UpgradeFlags) Fetch(c *cobra.Command, service *client.Client,
 	if len(args) > 0 {
 		r.Program = args[0]
 	}
+	if c.Flags().Changed("trial-days") {
+		r.TrialDays = &f.trialDays
+	}
 	if p := cmdutil.ActiveProfile(c); p != nil && p.MemberCert != "" {
 		r.Folder = filepath.Dir(p.MemberCert)
 	}
 	s, err := upgrade.Fetch(c.Context(), service, &r)
+	if _, lacks := errors.AsType[upgrade.UnsupportedError](err); lacks {
+		return nil, cmdutil.Refused(err)
+	}
 	return s, markMisuse(err)
 }
 
@@ -79,7 +93,8 @@ func planCommand(base *cmdutil.App) *cobra.Command {
 		Short: "Say what members and operators do for an upgrade, and what is done",
 		Long: "Looks at a running service and at the new program: the one named, that of the upgrade under way, or this one. It prints\n" +
 			"in order what members vote and what operators do, so that the service never stops. With a member's key the service\n" +
-			"previews the next vote; exit code 4 means that it would fail. It changes nothing: run it again after each step.",
+			"previews the next vote; exit code 4 means that it would fail, or that the program lacks a feature in use.\n" +
+			"After the last restart it shows until when the old code stays listed. It changes nothing: run it again after each step.",
 		Example: "  concordat upgrade plan\n  concordat upgrade plan ./concordat-new --output json\n" +
 			"  concordat upgrade plan --measurement 5fee…",
 		Args: cmdutil.AtMostOne("the new program"),
@@ -105,6 +120,9 @@ func (p *upgradePlanner) run(c *cobra.Command, args []string) error {
 	steps, notes := s.Plan(), append(s.Notes(), preview...)
 	done := !slices.ContainsFunc(steps, func(s upgrade.Step) bool { return !s.Done })
 	result := map[string]any{"code": s.Code, "done": done, "steps": steps}
+	if ends := s.TrialEnds(); !ends.IsZero() {
+		result["trial_ends"] = ends
+	}
 	if len(notes) > 0 {
 		result["notes"] = notes
 	}

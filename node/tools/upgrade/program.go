@@ -1,0 +1,133 @@
+// program.go compares the new program with the features that the service uses.
+
+package upgrade
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"concordat/governance/features"
+	"concordat/governance/tables"
+	"concordat/ledger/base/escape"
+	"concordat/node/run"
+)
+
+// program is the code that the seats are to run.
+type program struct {
+	Code
+	// support has no version if it is not known before a node runs the program.
+	support features.Support
+}
+
+// releaseMarks has, newest first, a text that each release was the first to have in its program. A
+// program with the first one declares its features itself.
+var releaseMarks = []struct{ release, text string }{
+	{"", features.DeclarationMark},
+	{features.Release4, tables.CodeUpgradeTable},
+	{features.Release3, tables.BuiltinAppTable},
+	{features.Release2, tables.ModelsTable},
+	{features.Release1, tables.NodesInfo},
+}
+
+// releaseFinder finds the newest of releaseMarks in what is written to it.
+type releaseFinder struct {
+	newest int    // index in releaseMarks; their number while none is found
+	tail   []byte // the end of what was written, where a mark may begin
+}
+
+func (f *releaseFinder) Write(p []byte) (int, error) {
+	const longestMark = 64
+	f.tail = append(f.tail, p...)
+	for i := f.newest - 1; i >= 0; i-- {
+		if bytes.Contains(f.tail, []byte(releaseMarks[i].text)) {
+			f.newest = i
+		}
+	}
+	f.tail = slices.Delete(f.tail, 0, max(len(f.tail)-longestMark, 0))
+	return len(p), nil
+}
+
+// measureProgram reads a program of the virtual platform, and never runs it. "" is this one.
+func measureProgram(path string) (p program, err error) {
+	if path == "" {
+		p.support = features.Own(run.Version)
+		path, err = os.Executable()
+	}
+	if err != nil {
+		return p, err
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return p, err
+	}
+	defer func() { _ = file.Close() }() // only read
+	hash, found := sha256.New(), &releaseFinder{newest: len(releaseMarks)}
+	_, err = io.Copy(io.MultiWriter(hash, found), file)
+	p.HostData = fmt.Sprintf("%x", hash.Sum(nil))
+	if found.newest > 0 && found.newest < len(releaseMarks) {
+		p.support = features.OfRelease(releaseMarks[found.newest].release)
+	}
+	return p, err
+}
+
+// UnsupportedError says that the new program lacks features that the service uses.
+type UnsupportedError string
+
+func (e UnsupportedError) Error() string { return string(e) }
+
+// checkFeatures refuses a program whose nodes would get no seat. Once it is listed, they could
+// still recover the service among themselves, and break it unseen.
+func (s *State) checkFeatures() error {
+	if s.support.Version == "" {
+		return nil
+	}
+	lacks := slices.DeleteFunc(s.support.Without(s.features), func(name string) bool {
+		return slices.ContainsFunc(slices.Concat(s.trusted, s.vacant),
+			func(n *node) bool { return slices.Contains(n.program.Lacks, name) })
+	})
+	if len(lacks) == 0 {
+		return nil
+	}
+	return UnsupportedError(fmt.Sprintf("that program is of the earlier version %s, and lacks %s, which the service uses: its nodes would get no seat, so members must stop using that first",
+		s.support.Version, escape.Line(features.Describe(lacks))))
+}
+
+// Title returns the default title of the next proposal.
+func (s *State) Title() string {
+	digest := escape.Prefix(cmp.Or(s.Code.Measurement, s.Code.HostData), 8)
+	switch {
+	case s.endTrial:
+		return "End the trial of " + digest
+	case s.support.Version != "":
+		return fmt.Sprintf("Upgrade to %s (%s)", s.support.Version, digest)
+	}
+	return "Upgrade to " + digest
+}
+
+// describeFeatures compares the features in use with the nodes and with the new program.
+func (s *State) describeFeatures() (notes []string) {
+	for _, n := range slices.Concat(s.trusted, s.vacant) {
+		if len(n.program.Lacks) > 0 {
+			notes = append(notes, escape.Line(fmt.Sprintf("WARNING: the program of %s, %s, ignores or misreads %s, which the service uses.",
+				n, n.program.Version, features.Describe(n.program.Lacks))))
+		}
+	}
+	if len(s.features) == 0 || len(s.seatsLeft()) == 0 {
+		return notes
+	}
+	used := "The service uses " + escape.Line(strings.Join(s.features, ", ")) + ". "
+	isProven := func(n *node) bool {
+		return s.hasMoved(n) && n.program.Version != "" && len(n.program.Lacks) == 0
+	}
+	if s.support.Version != "" && len(s.support.Without(s.features)) == 0 ||
+		slices.ContainsFunc(s.trusted, isProven) {
+		return append(notes, used+"The new program has all of that.")
+	}
+	return append(notes, used+"A program of an earlier version that lacks any of that gets no seat.")
+}
