@@ -105,8 +105,12 @@ func (x *audit) read(ctx context.Context, f *follow.Follower) (err error) {
 	f.State(func(tx *kv.Tx) {
 		x.present, err = founding.ReadPresent(tx, x.allow, attest.NewPastVerifier)
 	})
-	if err != nil || !x.remembers {
+	if err != nil {
 		return err
+	}
+	preferOwnProgram(x.present)
+	if !x.remembers {
+		return nil
 	}
 	w, err := follow.NewWatcher(x.dir(),
 		follow.WatchOptions{Interval: time.Second, AlertTimeout: time.Minute})
@@ -114,6 +118,18 @@ func (x *audit) read(ctx context.Context, f *follow.Follower) (err error) {
 		return err
 	}
 	return w.Run(ctx, f)
+}
+
+// preferOwnProgram lets a virtual node run this program if members list it, as they do the old one
+// during an upgrade and its trial.
+func preferOwnProgram(p *founding.Present) {
+	if !isOtherProgram(&p.Code) {
+		return
+	}
+	if digest, err := programDigest(); err == nil && p.ListsProgram(digest) {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("this program may join, but the nodes run or move to %.8s…: see `concordat upgrade plan`", p.Code.HostData))
+		p.Code.HostData = digest
+	}
 }
 
 // adopt makes the audited copy the organisation's follower, unless there is one. It reports whether
