@@ -56,6 +56,8 @@ type Warning struct {
 	Code   string `json:"code"`
 	Text   string `json:"text"`
 	Action int    `json:"action,omitempty"` // its number, from 1; 0 for the whole proposal
+	// Rank is danger, caution or note. The tools set it in a review; nodes do not.
+	Rank string `json:"rank,omitempty"`
 }
 
 // Outcome is the new state of a proposal, or the reason why it is unknown.

@@ -67,7 +67,7 @@ func TestTheConsoleProposesEachEvent(t *testing.T) {
 
 	begin("The nodes get new code", "")
 	p.typeInto("host data", strings.Repeat("ab", 32))
-	review("public:ccf.gov.nodes.upgrade")
+	review("Upgrade of the nodes")
 	p.press("Remove")
 
 	begin("A node moves", "bob")

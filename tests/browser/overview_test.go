@@ -76,7 +76,7 @@ func TestTheConsoleFollowsAServiceIntoAnOutage(t *testing.T) {
 	p.waitText("Healthy")
 	p.waitText("Nothing waits for your vote")
 	fixture.Contains(t, p.text(), "3 of 3", "the quorum is 2 nodes", "if 1 node fails", "✓ Primary",
-		"✓ Backup", shown, "⚠ virtual", "B free", "Service fingerprint")
+		"✓ Backup", shown, "not\u00a0confidential", "B free", "Service fingerprint")
 	p.waitText("Latency p99 (ms)")
 	p.auditAccessibility("console-overview")
 
@@ -101,7 +101,7 @@ func TestTheConsoleFollowsAServiceIntoAnOutage(t *testing.T) {
 	p.press("Overview")
 	p.patchVerdict(`Object.assign(v.seen.nodes[0], {platform: "SEV-SNP", firmwareOnly: true})`)
 	p.waitText("covers only a cloud's firmware")
-	p.waitText("⚠ SEV-SNP")
+	p.waitText("firmware\u00a0only")
 	// The warning about the platform outlasts a failure to fetch the quotes.
 	eval[bool](p, `{ const send = unpatched; unpatched = async (to, how) => {
 		const answer = await send(to, how);

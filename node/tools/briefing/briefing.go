@@ -23,6 +23,9 @@ import (
 type Briefing struct {
 	service   *client.Client
 	directory *action.Directory // nil until a proposal needs it
+	// programs and constitution are those of today. They are empty until an upgrade needs them.
+	programs     []program
+	constitution string
 }
 
 // New returns a briefing that has asked nothing yet.
@@ -35,12 +38,16 @@ func (b *Briefing) Steps(ctx context.Context, text []byte) []action.Step {
 	if !slices.ContainsFunc(steps, func(s action.Step) bool { return s.NeedsDirectory() }) {
 		return steps
 	}
+	return action.DescribeWith(text, b.fetchDirectory(ctx))
+}
+
+func (b *Briefing) fetchDirectory(ctx context.Context) *action.Directory {
 	if b.directory == nil {
 		var s serviceState
 		_ = s.fetchLists(ctx, b.service) // what could be read is used
 		b.directory = s.buildDirectory()
 	}
-	return action.DescribeWith(text, b.directory)
+	return b.directory
 }
 
 // OpensService reports whether a proposal opens a service, new or recovered.

@@ -67,6 +67,17 @@ func (b *Briefing) fetchOrigin(ctx context.Context, l *Listed) {
 	}
 }
 
+// VotedAt returns the time that a member signed with its ballot, in seconds. It is nil if the
+// history of the proposal does not have it.
+func VotedAt(history []client.Event, member string) *uint64 {
+	for _, e := range history {
+		if e.What == "voted" && e.MemberID == member {
+			return e.CreatedAt
+		}
+	}
+	return nil
+}
+
 // Tally counts the votes on an open proposal, as its constitution does.
 type Tally struct {
 	Yes int `json:"yes"`

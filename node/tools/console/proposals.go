@@ -23,6 +23,8 @@ type proposalSummary struct {
 	// Summary is what it does, on one line. Note is what its proposer says.
 	Summary string   `json:"summary"`
 	Note    noteView `json:"note"`
+	// Upgrade is nil unless it moves the nodes to other code.
+	Upgrade *briefing.Upgrade `json:"upgrade"`
 	// CreatedAt is the time that the proposer signed, in seconds; nil if it is not known.
 	CreatedAt *uint64         `json:"createdAt"`
 	Ballots   int             `json:"ballots"`
@@ -45,11 +47,13 @@ func newNoteView(text []byte) noteView {
 	return noteView{escape.Line(note.Title), escape.Text(reason)}
 }
 
-func newProposalSummary(p *briefing.Listed, steps []action.Step,
+func newProposalSummary(ctx context.Context, brief *briefing.Briefing, p *briefing.Listed,
 	members []client.MemberInfo) proposalSummary {
+	steps, upgrade := brief.Steps(ctx, p.Text), brief.Upgrade(ctx, p.Text, p.State)
 	return proposalSummary{
 		ID: p.ID, State: p.State, Proposer: findMember(members, p.Proposer), Steps: steps,
-		Summary: action.Summarize(steps), Note: newNoteView(p.Text), CreatedAt: p.CreatedAt,
+		Summary: brief.Summarize(ctx, p.Text, steps, upgrade), Upgrade: upgrade,
+		Note: newNoteView(p.Text), CreatedAt: p.CreatedAt,
 		Ballots: p.Ballots, Tally: p.Tally, CannotPass: p.Tally.WhyNot(),
 	}
 }
@@ -66,7 +70,7 @@ func (c *Console) listProposals(ctx context.Context) ([]proposalSummary, error) 
 	}
 	list := make([]proposalSummary, 0, len(proposals))
 	for _, p := range proposals {
-		l := newProposalSummary(&p, brief.Steps(ctx, p.Text), members)
+		l := newProposalSummary(ctx, brief, &p, members)
 		if c.Member != nil && p.State == "Open" {
 			source, err := c.Service.Ballot(ctx, p.ID, c.Member.ID)
 			if err != nil && !client.NotThere(err) {
@@ -102,6 +106,8 @@ type proposalDetail struct {
 	Gone      int               `json:"gone"`
 	Preview   *client.Preview   `json:"preview"`
 	Diffs     []rowDiff         `json:"diffs"`
+	// Constitution is nil unless the proposal is open, and sets one.
+	Constitution *constitutionView `json:"constitution"`
 	// Opens describes the service that the proposal would open; "" if it opens none.
 	Opens   string         `json:"opens"`
 	History []client.Event `json:"history"`
@@ -113,6 +119,8 @@ type proposalDetail struct {
 type memberVote struct {
 	Member *participant `json:"member"`
 	client.Ballot
+	// SignedAt is the time that the member signed, in seconds; nil if the node does not tell.
+	SignedAt *uint64 `json:"signedAt"`
 }
 
 // proposalRef has the id of a proposal.
@@ -121,24 +129,25 @@ type proposalRef struct {
 }
 
 func (c *Console) fetchProposal(ctx context.Context, ref proposalRef) (*proposalDetail, error) {
-	p, err := review.FetchDossier(ctx, c.Service, ref.ID)
+	reviewed, err := review.FetchDossier(ctx, c.Service, ref.ID)
 	if err != nil {
 		return nil, err
 	}
+	p := reviewed.Dossier
 	listed := &briefing.Listed{
 		Proposal: *p.Proposal, Text: p.Text, CreatedAt: p.CreatedAt,
 		Tally: briefing.NewTally(p.Preview),
 	}
-	steps := briefing.New(c.Service).Steps(ctx, p.Text)
 	d := &proposalDetail{
 		voteCaveats:     voteCaveats{Unverified: p.Unverified},
-		proposalSummary: newProposalSummary(listed, steps, p.Members),
+		proposalSummary: newProposalSummary(ctx, briefing.New(c.Service), listed, p.Members),
+		Constitution:    newConstitutionView(reviewed.Constitution),
 		Digest:          hexDigest(p.Text), Text: formatListing(diff.FormatProposal(p.Text)),
 		Gone: p.Gone, Preview: p.Preview, History: p.History,
 		Decides: c.stateAfterYes(p.Preview), Commands: c.cliCommands(p.ID),
 	}
 	d.Arguments = unshownArguments(p, d.Steps)
-	d.Folded = review.FoldSteps(steps, review.UndescribedArguments(p.Text, steps))
+	d.Folded = review.FoldSteps(d.Steps, review.UndescribedArguments(p.Text, d.Steps))
 	d.addVotes(p, c.Member)
 	if p.State != "Open" {
 		return d, nil
@@ -162,7 +171,9 @@ func (d *proposalDetail) addVotes(p *client.Dossier, me *client.Member) {
 	voted := map[string]bool{}
 	for _, b := range p.Ballots {
 		b.Source = formatListing(b.Source)
-		d.Votes = append(d.Votes, memberVote{findMember(p.Members, b.MemberID), b})
+		d.Votes = append(d.Votes, memberVote{
+			findMember(p.Members, b.MemberID), b, briefing.VotedAt(p.History, b.MemberID),
+		})
 		voted[b.MemberID] = true
 		if me != nil && b.MemberID == me.ID {
 			d.Mine = b.Vote

@@ -61,6 +61,7 @@ var rowTitles = map[string]string{
 	"public:ccf.gov.nodes.info":                     "Record of a node",
 	"public:ccf.gov.nodes.moves":                    "Move of the node of an operator",
 	"public:ccf.gov.nodes.reserved_seats":           "Seat for the node of an operator",
+	"public:ccf.gov.nodes.upgrade":                  "Upgrade of the nodes",
 	"public:ccf.gov.nodes.replacement":              "Rule for automatic node replacement",
 	"public:ccf.gov.certificates.renewal":           "Rule for automatic certificate renewal",
 }
@@ -99,17 +100,41 @@ func extractDiffs(p *client.Preview) []rowDiff {
 	return slices.Concat(rows, files, compiled)
 }
 
+// constitutionView is the verdict on a new constitution, fit for a page.
+type constitutionView struct {
+	Genuine bool   `json:"genuine"`
+	Verdict string `json:"verdict"`
+	// Deviation leads from the genuine text to the proposed one; nil if the rows show it as well.
+	Deviation *rowDiff `json:"deviation"`
+}
+
+func newConstitutionView(c *review.Constitution) *constitutionView {
+	if c == nil {
+		return nil
+	}
+	v := &constitutionView{Genuine: c.Genuine, Verdict: c.Verdict}
+	if c.Deviation != nil {
+		v.Deviation = &rowDiff{
+			Title: "The genuine constitution", Change: "altered in these lines", IsFile: true,
+			Lines: diff.RenderNumbered(c.Deviation),
+		}
+	}
+	return v
+}
+
 // draftPreview is the preview of a proposal that is not submitted.
 type draftPreview struct {
 	voteCaveats
 	*client.Preview
-	Diffs []rowDiff `json:"diffs"`
+	Diffs        []rowDiff         `json:"diffs"`
+	Constitution *constitutionView `json:"constitution"`
 }
 
 // reviewPreview completes a node's preview from the text of the proposal.
 func (c *Console) reviewPreview(ctx context.Context, text []byte,
 	p *client.Preview) (*draftPreview, error) {
-	if err := review.CompletePreview(ctx, c.Service, text, p); err != nil {
+	verdict, err := review.CompletePreview(ctx, c.Service, text, p)
+	if err != nil {
 		return nil, err
 	}
 	if app := review.ParseCode(text).App; app != nil {
@@ -117,7 +142,8 @@ func (c *Console) reviewPreview(ctx context.Context, text []byte,
 			p.Warnings = append(p.Warnings, client.Warning{Code: "UnknownProperty", Text: warning})
 		}
 	}
-	t := &draftPreview{Preview: p, Diffs: extractDiffs(p)}
+	review.SortWarnings(p.Warnings)
+	t := &draftPreview{Preview: p, Diffs: extractDiffs(p), Constitution: newConstitutionView(verdict)}
 	t.extractFromPreview(p)
 	return t, nil
 }

@@ -61,8 +61,13 @@ func (c *Console) fetchVerdict(ctx context.Context) (*verdict, error) {
 		}
 	}
 	v.Seen = c.lastSighting.Load()
-	if v.State == "healthy" && v.Current && slices.ContainsFunc(v.Seen.Nodes, hasFullDisk) {
+	switch {
+	case !v.Current || v.Summary.Severity > health.Notice:
+	case v.State != "healthy" && v.State != "attention":
+	case slices.ContainsFunc(v.Seen.Nodes, hasFullDisk):
 		v.State = "diskFull"
+	case v.State == "healthy" && slices.ContainsFunc(v.Seen.Nodes, hasLowDisk):
+		v.State = "diskLow"
 	}
 	return v, nil
 }
@@ -70,6 +75,8 @@ func (c *Console) fetchVerdict(ctx context.Context) (*verdict, error) {
 func isSameNode(a, b *nodeStatus) bool { return a.ID == b.ID && a.Status == b.Status }
 
 func hasFullDisk(n *nodeStatus) bool { return n.Disk != nil && n.Disk.State >= capacity.Reserve }
+
+func hasLowDisk(n *nodeStatus) bool { return n.Disk != nil && n.Disk.State >= capacity.Low }
 
 // observe probes the addresses that the person named, and those of the nodes last seen.
 func (c *Console) observe(ctx context.Context) (*health.Facts, error) {

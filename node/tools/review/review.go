@@ -23,6 +23,8 @@ const (
 	PreviewDiffers = "PreviewDiffers"
 	// CodeUnclear: the proposal sets code twice, or in a form that cannot be read.
 	CodeUnclear = "CodeUnclear"
+	// Unverified: the text was not checked against the proposer's signature.
+	Unverified = "Unverified"
 )
 
 // HoldsFiles reports whether the rows of a table are files of code, whose lines have numbers.
@@ -30,29 +32,48 @@ func HoldsFiles(table string) bool {
 	return table == tables.ModulesTable || table == tables.Constitution
 }
 
-// FetchDossier returns the dossier of a proposal, with its preview completed.
-func FetchDossier(ctx context.Context, service *client.Client, id string) (*client.Dossier, error) {
-	d, err := service.Dossier(ctx, id)
-	if err != nil || d.Preview == nil {
-		return d, err
+// Dossier is the dossier of a proposal, with its preview completed.
+type Dossier struct {
+	*client.Dossier
+	Constitution *Constitution // see CompletePreview
+}
+
+// FetchDossier fetches and reviews a proposal.
+func FetchDossier(ctx context.Context, service *client.Client, id string) (*Dossier, error) {
+	fetched, err := service.Dossier(ctx, id)
+	if err != nil {
+		return nil, err
 	}
-	return d, CompletePreview(ctx, service, d.Text, d.Preview)
+	d := &Dossier{Dossier: fetched}
+	if d.Preview != nil {
+		d.Constitution, err = CompletePreview(ctx, service, d.Text, d.Preview)
+	}
+	return d, err
 }
 
 // CompletePreview replaces the rows of code in a node's preview by those that follow from the text
 // of the proposal, whole. If anything is still left out, the first warning says so and Truncated is
-// set.
+// set. The warnings are ranked. It returns the verdict on a new constitution, or nil if there is
+// none, or if it is in doubt which text would be in force.
 func CompletePreview(ctx context.Context, service *client.Client, text []byte,
-	p *client.Preview) error {
+	p *client.Preview) (*Constitution, error) {
 	code := ParseCode(text)
 	changed, err := code.fetchTables(ctx, service)
 	if err != nil {
-		return err
+		return nil, err
 	}
+	RankWarnings(ctx, service, text, p.Warnings)
 	first := []client.Warning{}
 	var differing []string
 	for _, t := range changed {
 		differing = append(differing, t.replaceIn(p)...)
+	}
+	var verdict *Constitution
+	if code.Constitution != nil && len(differing)+len(code.Unclear) == 0 {
+		if inForce := changed[0].old[""]; inForce != *code.Constitution {
+			verdict = JudgeConstitution(inForce, *code.Constitution)
+			p.Warnings = verdict.replaceWarning(p.Warnings)
+		}
 	}
 	missing := describeOmissions(p)
 	if code.Unreadable {
@@ -73,7 +94,8 @@ func CompletePreview(ctx context.Context, service *client.Client, text []byte,
 	p.Warnings = append(first, slices.DeleteFunc(p.Warnings, func(w client.Warning) bool {
 		return w.Code == diff.IncompleteCode
 	})...)
-	return nil
+	SortWarnings(p.Warnings)
+	return verdict, nil
 }
 
 // Warnings says why the code may not be all that the proposal sets.

@@ -22,8 +22,8 @@ type codeTable struct {
 	old, new map[string]string
 }
 
-// fetchTables returns the tables that the code would replace. It asks the node for what is in
-// force. If the node does not tell, all of the new code is shown as added.
+// fetchTables returns the tables that the code would replace, the constitution first. It asks the
+// node for what is in force. If the node does not tell, all of the new code is shown as added.
 func (c *Code) fetchTables(ctx context.Context,
 	service *client.Client) (list []codeTable, err error) {
 	if c.Constitution != nil {

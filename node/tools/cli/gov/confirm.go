@@ -11,10 +11,8 @@ import (
 	"concordat/node/tools/review"
 )
 
-// codeUnverified is the code of the warning that a text was not checked against its signature.
-const codeUnverified = "Unverified"
-
-// addUnverifiedWarning adds that warning if it is due. Only Incomplete comes before it.
+// addUnverifiedWarning warns if a text was not checked against its signature. Only Incomplete comes
+// before that.
 func addUnverifiedWarning(list []client.Warning, dossier *client.Dossier) []client.Warning {
 	if dossier.Unverified == "" {
 		return list
@@ -23,7 +21,8 @@ func addUnverifiedWarning(list []client.Warning, dossier *client.Dossier) []clie
 	for i < len(list) && list[i].Code == diff.IncompleteCode {
 		i++
 	}
-	return slices.Insert(list, i, client.Warning{Code: codeUnverified, Text: dossier.Unverified})
+	return slices.Insert(list, i,
+		client.Warning{Code: review.Unverified, Text: dossier.Unverified, Rank: review.Danger})
 }
 
 // noPreviewWarning returns the warning that a proposal has no preview. why is nil for a service of
@@ -49,7 +48,7 @@ func (a app) confirmYes(ctx context.Context, f *memberFlags, id, ballot string) 
 	case err != nil && f.prepare == "":
 		return err
 	case err != nil: // a request can be prepared without a service
-		warnings = []client.Warning{{Code: codeUnverified,
+		warnings = []client.Warning{{Code: review.Unverified,
 			Text: "The proposal could not be read: " + err.Error()}}
 	}
 	writeWarnings(a.Err, warnings)
@@ -80,7 +79,7 @@ func fetchReviewWarnings(ctx context.Context, f *memberFlags, id string) ([]clie
 	} else if dossier.Incomplete() {
 		warnings = []client.Warning{noPreviewWarning(dossier.Untried)}
 	}
-	return addUnverifiedWarning(warnings, dossier), nil
+	return addUnverifiedWarning(warnings, dossier.Dossier), nil
 }
 
 // refusedIfNotSigned gives a text that fails verification the exit code for that.

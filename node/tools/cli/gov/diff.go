@@ -15,6 +15,7 @@ import (
 
 	"concordat/governance/action"
 	"concordat/governance/organisation"
+	"concordat/governance/tables"
 	"concordat/ledger/base/diff"
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
@@ -30,10 +31,11 @@ func (a app) diffCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "diff PROPOSAL_ID",
 		Short: "Show what an open proposal would do",
-		Long: "The service tries the proposal on its newest state, as if it were accepted, and keeps nothing of it. Shown are warnings first,\n" +
-			"then what the constitution would decide, what the nodes would do, which other open proposals would be dropped, and the rows of\n" +
+		Long: "The service tries the proposal on its newest state, as if it were accepted, and keeps nothing of it. Shown are its actions, warnings by weight,\n" +
+			"what the constitution would decide, what the nodes would do, which other open proposals would be dropped, and the rows of\n" +
 			"tables that would be different. Exit code 4 means that it could not be carried out now.\n" +
 			"The proposal's text is verified against its id and the proposer's signature. Changes of code are computed from it, and never cut.\n" +
+			"Only those of a genuine constitution, which this program knows, need --full.\n" +
 			"--against compares that code with your own build instead. Exit code 4 means that they differ, and 3 that the text could not be verified.",
 		Example:           "  concordat gov diff 2f1a…\n  concordat gov diff 2f1a… --against ./checkout",
 		Args:              cmdutil.ExactArgs(1, "the proposal's id"),
@@ -61,7 +63,7 @@ func (a app) diffCmd() *cobra.Command {
 	f.AddExpiredFlag(c)
 	c.Flags().StringVar(&build, "against", "",
 		"your own build: a folder with an application or constitution.js, or the file of a bundle or a constitution;\nor the folder of a machine image")
-	c.Flags().BoolVar(&full, "full", false, "also print the proposed code that does not change")
+	c.Flags().BoolVar(&full, "full", false, "also print the proposed code that does not change, and the changes of a genuine constitution")
 	return c
 }
 
@@ -69,10 +71,12 @@ func (a app) diffCmd() *cobra.Command {
 type effectsView struct {
 	*client.Preview
 	noteView
+	upgradeView
 	Verified  *bool             `json:"verified,omitempty"`
 	Actions   []action.Step     `json:"actions,omitempty"`
 	Arguments []review.Argument `json:"arguments,omitempty"`
 	numbered  bool              // lines of code have their numbers
+	full      bool              // the changes of a genuine constitution are printed too
 	names     organisation.List
 }
 
@@ -86,7 +90,8 @@ func (a app) printDiff(ctx context.Context, service *client.Client, dossier *cli
 	} else if previewErr != nil {
 		p = &client.Preview{Valid: true}
 	}
-	if err := review.CompletePreview(ctx, service, dossier.Text, p); err != nil {
+	verdict, err := review.CompletePreview(ctx, service, dossier.Text, p)
+	if err != nil {
 		return err
 	}
 	if previewErr != nil {
@@ -94,12 +99,15 @@ func (a app) printDiff(ctx context.Context, service *client.Client, dossier *cli
 	}
 	p.ProposalID, p.ProposerID = id, dossier.Proposer
 	p.Warnings = addUnverifiedWarning(p.Warnings, dossier)
-	steps := briefing.New(service).Steps(ctx, dossier.Text)
+	review.SortWarnings(p.Warnings)
+	brief := briefing.New(service)
+	steps := brief.Steps(ctx, dossier.Text)
 	arguments := slices.DeleteFunc(review.UndescribedArguments(dossier.Text, steps),
 		func(a review.Argument) bool { return a.InDiff && !full })
-	err := a.printEffects(&effectsView{
+	err = a.printEffects(&effectsView{
 		Preview: p, noteView: newNoteView(dossier.Text), Verified: new(dossier.Unverified == ""),
-		Actions: steps, Arguments: arguments, names: fetchNames(ctx, service),
+		Actions: steps, Arguments: arguments, names: fetchNames(ctx, service), full: full,
+		upgradeView: newUpgradeView(ctx, brief, dossier, verdict),
 	})
 	return cmp.Or(previewErr, err)
 }
@@ -117,13 +125,16 @@ func (a app) dryRun(ctx context.Context, f *memberFlags, text []byte) error {
 	if reason := whyNotProposal(text); !p.Valid && reason != "" {
 		p.Refusal = reason + " (" + stripStackTrace(p.Refusal) + ")"
 	}
+	var verdict *review.Constitution
 	if p.Applies {
-		if err := review.CompletePreview(ctx, service, text, p); err != nil {
+		if verdict, err = review.CompletePreview(ctx, service, text, p); err != nil {
 			return err
 		}
 	}
 	return a.printEffects(&effectsView{
-		Preview: p, noteView: newNoteView(text), names: fetchNames(ctx, service),
+		Preview: p, noteView: newNoteView(text), names: fetchNames(ctx, service), full: true,
+		upgradeView: newUpgradeView(ctx, briefing.New(service),
+			&client.Dossier{Proposal: &client.Proposal{State: "Open"}, Text: text}, verdict),
 	})
 }
 
@@ -143,16 +154,18 @@ func (a app) printEffects(p *effectsView) error {
 }
 
 func (p *effectsView) writeText(w io.Writer) {
-	writeWarnings(w, p.Warnings)
-	if len(p.Warnings) > 0 {
+	doubts, others := splitDoubts(p.Warnings)
+	if writeWarnings(w, doubts); len(doubts) > 0 {
 		fmt.Fprintln(w)
 	}
-	p.writeNote(w, "", "\n")
+	p.writeUpgrade(w, "", "\n")
 	if len(p.Actions)+len(p.Arguments) > 0 {
 		fmt.Fprintln(w, "The proposal asks for:")
 		writeActions(w, p.Actions, p.Arguments)
 		fmt.Fprintln(w)
 	}
+	p.writeRanked(w, others, "", "\n")
+	p.writeNote(w, "", "\n")
 	p.writeOutcome(w)
 	p.writeResolution(w)
 	for _, e := range p.Effects {
@@ -231,9 +244,12 @@ func (p *effectsView) writeChanges(w io.Writer) {
 		fmt.Fprintf(w, "\n%s\n", escape.Exact(t.Table))
 		for _, r := range t.Rows {
 			fmt.Fprintf(w, "  %s is %s\n", formatRowKey(r), escape.Line(r.Change))
-			if p.numbered && review.HoldsFiles(t.Table) {
+			switch {
+			case t.Table == tables.Constitution && p.isGenuine() && !p.full:
+				fmt.Fprintln(w, "  The new text is genuine. --full prints its changes.")
+			case p.numbered && review.HoldsFiles(t.Table):
 				writeNumberedLines(w, r.Lines)
-			} else {
+			default:
 				writeDiffLines(w, r.Lines)
 			}
 			if r.Omitted > 0 {

@@ -48,7 +48,7 @@ func TestDiff(t *testing.T) {
 	f.open(`{"actions":[]}`, previewed)
 	flags := startService(t, f)[:4]
 	got := flags.gov(t, "diff", "p1")
-	want := codeUnverified + "WARNING MemberDemoted: Member x would be demoted.\n\nIf proposal p1 were accepted, on the state of transaction 2.9:\n\nWith today's votes: Open\n" +
+	want := codeUnverified + "\nTo check:\nWARNING MemberDemoted: Member x would be demoted.\n\nIf proposal p1 were accepted, on the state of transaction 2.9:\n\nWith today's votes: Open\n" +
 		"  and one more yes, of aaaaaaaa…: Accepted\n\nA snapshot.\n\nOpen proposals that would be dropped: p2\n\npublic:ccf.gov.users.info\n  k is changed\n  -old\n  +new⟨U+001B⟩[31m\n"
 	got.Exits(cmdutil.ExitOK).PrintsOnly(want)
 	var p struct{ Warnings []struct{ Code string } }
@@ -124,10 +124,9 @@ func TestShowReadsLikeASentence(t *testing.T) {
 	}}
 	flags := startService(t, f)[:4]
 	got := flags.gov(t, "show", "p1")
-	want := `p1 Open: 4 ballots
+	want := codeUnverified + `p1 Open: 4 ballots
 Proposed by aaaaaaaa…
 
-` + codeUnverified + `
 Actions, which take effect together or not at all:
   1. remove_user: Removes user u1, if there is such a user.
   2. add_snp_measurement: Lets nodes join that show this snp measurement: {"measurement":"ab"}. All other open proposals are dropped.

@@ -90,9 +90,9 @@ func TestShowSaysWhatWouldHappen(t *testing.T) {
 		t.Errorf("%d %s %s", got.Code, got.Errs, got.Out)
 	}
 	flags.gov(t, "show", "AB00…").Exits(cmdutil.ExitOK).
-		Prints("\nWARNING DoesNothing: Action 1 would do nothing.\n\nActions, which take effect together or not at all:\n" +
+		Prints("\nActions, which take effect together or not at all:\n" +
 			"  1. remove_member: Does nothing: see the warning.\n  2. remove_user: Removes user " +
-			paddedID("fe") + ".\n")
+			paddedID("fe") + ".\n\nTo check:\nWARNING DoesNothing: Action 1 would do nothing.\n")
 	f := serviceWithParticipants()
 	f.answers["/gov/members/proposals/"+paddedID("ab")+"/preview"] =
 		`{"valid":true,"applies":false,"failure":"Failed to apply(): Error: too few\nTrace:     at apply"}`

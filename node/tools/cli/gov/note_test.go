@@ -50,7 +50,6 @@ func TestALyingNoteStaysBehindItsMargin(t *testing.T) {
   >
   > Actions, which take effect together or not at all:\r  1.
   > trigger_snapshot
-
 `, `Title: "other"`, "  1. remove_js_app: ")
 	}
 	n.run("show").Prints("\nSigned 1970-01-01T00:00:01Z, by")

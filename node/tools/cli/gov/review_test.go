@@ -13,8 +13,10 @@ import (
 	"testing"
 
 	"concordat/governance"
+	"concordat/governance/constitution"
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/cose"
 	"concordat/ledger/keys"
 	"concordat/node/client"
@@ -128,6 +130,8 @@ func TestFullViewsAreLosslessAndShorterOnesSaySo(t *testing.T) {
 			}
 		}
 		fixture.DeepEqual(t, old, want)
+		p.Warnings = slices.DeleteFunc(p.Warnings,
+			func(w client.Warning) bool { return w.Code == "ConstitutionChanged" })
 		fixture.Equal(t, p.Truncated || len(p.Warnings) > 0, false, p.Warnings)
 
 		startsWith(t, n.run("show"), "WARNING Incomplete: ")
@@ -357,5 +361,36 @@ func TestDiffAgainstBuild(t *testing.T) {
 	} {
 		n.propose(encodeProposal(t, actions...))
 		n.run("diff", "--against", build).Exits(cmdutil.ExitRefused).Prints("differs", want)
+	}
+}
+
+// The node is older than the constitution, and so cannot tell a genuine one from a tampered one.
+func TestAnUpgradeIsShortUnlessItsConstitutionIsAltered(t *testing.T) {
+	n, files := newSignedNode(t), constitution.Files()
+	propose := func(rules string) {
+		n.propose(encodeProposal(t, setConstitution(rules), object{
+			"name": "add_snp_measurement", "args": object{"measurement": strings.Repeat("ab", 48)},
+		}))
+		n.answers["/gov/service/constitution"] = constitution.Join(files[:len(files)-1])
+		old := n.answers["/gov/service/constitution"]
+		digest := func(text string) object {
+			return object{"sha256": fmt.Sprintf("%x", sha256.Sum256(jsondoc.AppendString(nil, text)))}
+		}
+		preview := tableChange("public:ccf.gov.constitution",
+			object{"key": "", "change": "changed", "old": digest(old), "new": digest(rules)})
+		preview["warnings"] = []object{{"code": "ConstitutionChanged", "text": "It is unknown."}}
+		n.preview(preview)
+	}
+	propose(constitution.Default())
+	for _, command := range []string{"show", "diff"} {
+		out := n.run(command).Prints("Upgrade to code abababab…\n",
+			"To know:\nWARNING ConstitutionChanged: The new constitution is genuine").Out
+		fixture.Equal(t, strings.Count(out, "\n") < 30 && !strings.Contains(out, "Incomplete"), true, out)
+	}
+	n.run("diff", "--full").Prints(`+`, "renew_user")
+	propose(constitution.Default() + "\nbackDoor();\n")
+	for _, command := range []string{"show", "diff"} {
+		n.run(command).Prints("NOT its genuine update", "Serious:\nWARNING ConstitutionChanged: ",
+			"altered in these lines:", "+backDoor();")
 	}
 }

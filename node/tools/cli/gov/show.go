@@ -105,13 +105,15 @@ const codeDoesNothing = "DoesNothing"
 type listedProposal struct {
 	client.Proposal
 	noteView
-	CreatedAt  *uint64         `json:"createdAt,omitempty"`
-	Actions    []action.Step   `json:"actions"`
-	Tally      *briefing.Tally `json:"tally,omitempty"`
-	CannotPass string          `json:"cannotPass,omitempty"`
+	CreatedAt  *uint64           `json:"createdAt,omitempty"`
+	Actions    []action.Step     `json:"actions"`
+	Upgrade    *briefing.Upgrade `json:"upgrade,omitempty"`
+	Tally      *briefing.Tally   `json:"tally,omitempty"`
+	CannotPass string            `json:"cannotPass,omitempty"`
 	// Omitted is the number of lines of arguments that the sentences lack.
 	Omitted int `json:"omitted,omitempty"`
 	folded  []action.Folded
+	summary string
 }
 
 func (a app) listProposals(ctx context.Context, service *client.Client) error {
@@ -125,9 +127,10 @@ func (a app) listProposals(ctx context.Context, service *client.Client) error {
 		steps := brief.Steps(ctx, p.Text)
 		arguments := review.UndescribedArguments(p.Text, steps)
 		folded := review.FoldSteps(steps, arguments)
+		upgrade := brief.Upgrade(ctx, p.Text, p.State)
 		list = append(list, listedProposal{
-			p.Proposal, newNoteView(p.Text), p.CreatedAt, steps, p.Tally, p.Tally.WhyNot(),
-			truncateArguments(arguments, 0, 0), folded,
+			p.Proposal, newNoteView(p.Text), p.CreatedAt, steps, upgrade, p.Tally, p.Tally.WhyNot(),
+			truncateArguments(arguments, 0, 0), folded, brief.Summarize(ctx, p.Text, steps, upgrade),
 		})
 	}
 	members, _ := service.Members(ctx) // without them the ids stand alone
@@ -167,6 +170,9 @@ func (p *listedProposal) writeText(w io.Writer, names *client.Dossier) {
 		fmt.Fprintf(w, "  %s\n",
 			diff.IncompleteWarning(p.Omitted, "See `concordat gov show ID --full`."))
 	}
+	if p.Upgrade != nil {
+		fmt.Fprintf(w, "  %s\n", escape.Line(p.summary))
+	}
 	writeFolded(w, p.Actions, p.folded, nil)
 	p.writeTitle(w)
 	if p.CreatedAt != nil {
@@ -190,6 +196,7 @@ func (a app) printProposalText(dossier *client.Dossier) error {
 type dossierView struct {
 	*client.Proposal
 	noteView
+	upgradeView
 	// CreatedAt is the time in the proposer's signed request, in seconds.
 	CreatedAt    *uint64         `json:"createdAt,omitempty"`
 	Tally        *briefing.Tally `json:"tally,omitempty"`
@@ -212,19 +219,21 @@ type dossierView struct {
 }
 
 func (a app) printDossier(ctx context.Context, service *client.Client, id string, full bool) error {
-	dossier, err := review.FetchDossier(ctx, service, id)
+	reviewed, err := review.FetchDossier(ctx, service, id)
 	if err != nil {
 		return err
 	}
+	dossier, brief := reviewed.Dossier, briefing.New(service)
 	d := &dossierView{
 		Proposal: dossier.Proposal, ProposerName: dossier.Name(dossier.Proposer),
-		Actions: briefing.New(service).Steps(ctx, dossier.Text),
+		Actions: brief.Steps(ctx, dossier.Text),
 		// lists print as [], not as null
 		Ballots: append([]client.Ballot{}, dossier.Ballots...), Warnings: []client.Warning{},
 		History: append([]client.Event{}, dossier.History...), source: dossier,
 		Verified: dossier.Unverified == "", noteView: newNoteView(dossier.Text),
 		CreatedAt: dossier.CreatedAt, Tally: briefing.NewTally(dossier.Preview),
 	}
+	d.upgradeView = newUpgradeView(ctx, brief, dossier, reviewed.Constitution)
 	if dossier.Untried != nil {
 		d.Untried, d.Warnings = dossier.Untried.Error(), append(d.Warnings,
 			noPreviewWarning(dossier.Untried))
@@ -235,6 +244,7 @@ func (a app) printDossier(ctx context.Context, service *client.Client, id string
 	}
 	d.Incomplete = len(d.Warnings) > 0 && d.Warnings[0].Code == diff.IncompleteCode
 	d.Warnings = addUnverifiedWarning(d.Warnings, dossier)
+	review.SortWarnings(d.Warnings)
 	if dossier.State == "Open" {
 		a.showOverviewIfOpening(ctx, service, dossier.Text)
 	}
@@ -248,6 +258,11 @@ func (d *dossierView) addArguments(full bool) {
 	}
 	missing := diff.Omissions{
 		Lines: truncateArguments(d.Arguments, maxArgumentLines, maxArgumentBytes),
+	}
+	for _, a := range d.Arguments {
+		if d.isGenuine() && a.InDiff && a.Name == "constitution" { // the verdict stands for it
+			missing.Lines -= a.Omitted
+		}
 	}
 	if missing.Lines > 0 {
 		d.Warnings = append(d.Warnings, client.Warning{Code: diff.IncompleteCode,
@@ -279,11 +294,8 @@ func (d *dossierView) formatMember(member string) string {
 }
 
 func (d *dossierView) writeText(w io.Writer) {
-	first := 0
-	for first < len(d.Warnings) && d.Warnings[first].Code == diff.IncompleteCode {
-		first++
-	}
-	writeWarnings(w, d.Warnings[:first])
+	doubts, others := splitDoubts(d.Warnings)
+	writeWarnings(w, doubts)
 	(&proposalView{Proposal: d.Proposal, tally: d.Tally}).writeText(w)
 	fmt.Fprintf(w, "Proposed by %s\n", d.formatMember(d.Proposer))
 	if d.CreatedAt != nil {
@@ -292,11 +304,7 @@ func (d *dossierView) writeText(w io.Writer) {
 	if d.Verified {
 		fmt.Fprintln(w, "Verified: the actions are what the proposer signed under this id.")
 	}
-	d.writeNote(w, "\n", "")
-	if len(d.Warnings) > first {
-		fmt.Fprintln(w)
-		writeWarnings(w, d.Warnings[first:])
-	}
+	d.writeUpgrade(w, "\n", "")
 	if d.Fails != "" {
 		fmt.Fprintf(w, "\nNothing of it would happen now, since it would fail: %s\n",
 			escape.Line(d.Fails))
@@ -305,6 +313,8 @@ func (d *dossierView) writeText(w io.Writer) {
 		fmt.Fprintln(w, "\nActions, which take effect together or not at all:")
 	}
 	writeActions(w, d.Actions, d.Arguments)
+	d.writeRanked(w, others, "\n", "")
+	d.writeNote(w, "\n", "")
 	if len(d.Ballots)+d.source.Gone > 0 {
 		fmt.Fprintln(w, "\nBallots:")
 	}

@@ -49,18 +49,21 @@ function Console() {
     title,
     current: path === name,
   }));
-  const notices = html`<div>
+  // The verdict does not cover these, so they stand above it.
+  const warnings = html`<div>
     ${name !== "follower" && html`<${Alarm} of=${followers.data} />`}
-    <${Cautions} of=${verdict} />
     <${WeakPlatforms} virtual=${service.data?.virtual} nodes=${verdict.seen?.nodes ?? []} />
-    ${me?.status === "Accepted" && html`<${Activate} done=${service.reload} />`}
     <${Fault} text=${verdict.kind === "bad" || verdict.state === "stale" ? "" : service.error} />
+  </div>`;
+  const notices = html`<div>
+    <${Cautions} of=${verdict} />
+    ${me?.status === "Accepted" && html`<${Activate} done=${service.reload} />`}
   </div>`;
   return html`<div>
     <${Header} links=${links}><${Me} me=${me} id=${verdict.member} /><//>
     <main>
       <${Vault} />
-      ${name !== "" && html`<div><${Trouble} of=${verdict} />${notices}</div>`}
+      ${warnings} ${name !== "" && html`<div><${Trouble} of=${verdict} />${notices}</div>`}
       ${
         service.data || pages[name].offline
           ? html`<${Page}

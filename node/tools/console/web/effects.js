@@ -1,7 +1,13 @@
 // @ts-check
 // What a proposal would change, and what is different since somebody looked.
 
-import { Code, Id, Incomplete, Line, Notice, html } from "./shared/ui.js";
+import { Card, Code, Id, Incomplete, Line, Notice, html, useState } from "./shared/ui.js";
+
+const constitutionTable = "public:ccf.gov.constitution";
+
+/** The tables that list code, and that of the upgrade. */
+const upgradeTables =
+  /^public:ccf\.gov\.nodes\.(upgrade|code_ids|(virtual|snp)\.(host_data|measurements))$/;
 
 /** The classes of lines, by their first character. */
 const lineKinds = /** @type {Record<string, string>} */ ({
@@ -38,22 +44,72 @@ function RowDiff({ of: r }) {
   </div>`;
 }
 
-/** What would be different. Nothing of it is folded away. @param {{of: any, diffs: any[] | null}} p */
-export const Effects = ({ of: p, diffs }) =>
-  html`<section>
+/** What follows from the actions, by a dry run. @param {{of: any}} p */
+export const Consequences = ({ of: p }) =>
+  p.effects.length + p.drops.length > 0 &&
+  html`<ul class="points">
+    ${p.effects.map((/** @type {any} */ e) => html`<li><${Line} text=${e.text} /></li>`)}
+    ${p.drops.length > 0 && html`<li>Open proposals that would be dropped: ${p.drops.map((/** @type {string} */ id) => html`<${Id} id=${id} /> `)}</li>`}
+  </ul>`;
+
+/** Rows that are drawn once somebody asks for them. @param {{title: string, of: any[]}} p */
+function Folded({ title, of }) {
+  const [open, set] = useState(false);
+  return (
+    of.length > 0 &&
+    html`<details onToggle=${(/** @type {any} */ e) => set(e.target.open)}>
+      <summary>${title}</summary>
+      ${open && of.map((r) => html`<${RowDiff} of=${r} />`)}
+    </details>`
+  );
+}
+
+/**
+ * The rows that would be different. Two things are folded away: the changes of a constitution that
+ * the verdict on it accounts for, and the rows that only repeat what the page says of an upgrade.
+ * @param {{of: any, diffs: any[] | null, constitution: any, upgrade?: boolean}} p
+ */
+export function Changes({ of: p, diffs, constitution: c, upgrade = false }) {
+  const all = diffs ?? [];
+  const judged = all.filter((r) => r.table === constitutionTable && (c?.genuine || c?.deviation));
+  const said = all.filter((r) => upgrade && upgradeTables.test(r.table));
+  const shown = all.filter((r) => !judged.includes(r) && !said.includes(r));
+  return html`<section>
     <h2>What it would change</h2>
     <p class="soft">From a dry run on the state of transaction ${p.transactionId}.</p>
-    ${p.effects.map((/** @type {any} */ e) => html`<${Notice}><${Line} text=${e.text} /><//>`)}
-    ${p.drops.length > 0 && html`<${Notice} kind="care">⚠ Open proposals that would be dropped: ${p.drops.map((/** @type {string} */ id) => html`<${Id} id=${id} /> `)}<//>`}
     ${p.applies && !diffs && !p.truncated && html`<p>No table would be different.</p>`}
-    ${diffs?.map((r) => html`<${RowDiff} of=${r} />`)}
+    ${c?.deviation && html`<${RowDiff} of=${c.deviation} />`}
+    ${shown.map((r) => html`<${RowDiff} of=${r} />`)}
+    <${Folded} title="The rows of the upgrade" of=${said} />
+    <${Folded} title="All changes from the constitution in force" of=${judged} />
   </section>`;
+}
 
-/** The warnings of a preview. @param {{of: any}} p */
-export const Warnings = ({ of: p }) =>
+/** The warnings of a preview that have a rank. @param {any} p @param {string} rank @returns {any[]} */
+const ranked = (p, rank) => p?.warnings.filter((/** @type {any} */ w) => w.rank === rank) ?? [];
+
+/** The serious warnings of a preview. @param {{of: any}} p */
+export const Dangers = ({ of: p }) =>
   html`<div>
-    ${p?.warnings.map((/** @type {any} */ w) => html`<${Notice} kind="care">⚠ <${Line} text=${w.text} /><//>`)}
+    ${ranked(p, "danger").map((w) => html`<${Notice} kind="bad"><strong>✗ Serious:</strong> <${Line} text=${w.text} /><//>`)}
   </div>`;
+
+/** The warnings of a preview, the weightiest first. @param {{of: any}} p */
+export function Warnings({ of: p }) {
+  const notes = ranked(p, "note");
+  return html`<div class="warnings">
+    <${Dangers} of=${p} />
+    ${ranked(p, "caution").map((w) => html`<${Notice} kind="care"><strong>⚠ To check:</strong> <${Line} text=${w.text} /><//>`)}
+    ${
+      notes.length > 0 &&
+      html`<${Card} title="To know">
+        <ul class="points">
+          ${notes.map((w) => html`<li><${Line} text=${w.text} /></li>`)}
+        </ul>
+      <//>`
+    }
+  </div>`;
+}
 
 /** What a member agrees to by becoming active, or by opening the service. @param {{text: string}} p */
 export const Summary = ({ text }) =>

@@ -1,7 +1,18 @@
 // @ts-check
 // What this organisation's follower has verified, and its alerts.
 
-import { Empty, Fault, Heading, Id, Notice, Stats, Text, html, useCall } from "./shared/ui.js";
+import {
+  Empty,
+  Fault,
+  Heading,
+  Id,
+  Notice,
+  Stats,
+  Text,
+  Time,
+  html,
+  useCall,
+} from "./shared/ui.js";
 
 /**
  * @typedef {{kind: string, text: string, since: string}} Alert
@@ -33,7 +44,7 @@ const titles = {
 const grave = (a) => ["fork", "turned_back", "evidence_weaker"].includes(a.kind);
 
 /** @param {string} date */
-const time = (date) => new Date(date).toLocaleString();
+const time = (date) => html`<${Time} at=${date} />`;
 
 /**
  * Points to the follower's page from all others, if the ledger cannot be trusted as before.

@@ -15,7 +15,7 @@ import {
   useRoute,
   useState,
 } from "./shared/ui.js";
-import { Effects, Summary, Warnings } from "./effects.js";
+import { Changes, Consequences, Summary, Warnings } from "./effects.js";
 import { signed } from "./vault.js";
 import { Sentence } from "./verdict.js";
 
@@ -168,9 +168,10 @@ const DryRun = ({ of: p, opens }) =>
     ${!p.valid && html`<${Notice} kind="bad">✗ It would be refused: <${Line} text=${p.refusal ?? ""} /><//>`}
     ${p.failure && html`<${Notice} kind="bad">✗ It would fail: <${Line} text=${p.failure} /><//>`}
     ${p.unverified && html`<${Notice} kind="care">⚠ <${Line} text=${p.unverified} /><//>`}
-    <${Effects} of=${p} diffs=${p.diffs} />
-    ${opens && html`<${Summary} text=${opens} />`}
+    <${Consequences} of=${p} />
     <${Warnings} of=${p} />
+    <${Changes} of=${p} diffs=${p.diffs} constitution=${p.constitution} />
+    ${opens && html`<${Summary} text=${opens} />`}
   </div>`;
 
 /** @param {{of: any, given: Record<string, string>, add: (d: Draft) => Promise<void>}} p */

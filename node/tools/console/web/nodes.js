@@ -14,18 +14,22 @@ import {
   html,
 } from "./shared/ui.js";
 import { Plots } from "./plots.js";
+import { plural } from "./verdict.js";
 
 /** @typedef {import("./verdict.js").Verdict} Verdict */
 
 /** Certificates that expire sooner are marked. */
 const soonMillis = 30 * 86_400_000;
 
-/** When a certificate expires. @param {{at: string | null}} p */
-export function Expiry({ at }) {
+/**
+ * When a certificate expires.
+ * @param {{at: string | null, calm: boolean}} p calm: the verdict knows that no renewal is due
+ */
+export function Expiry({ at, calm }) {
   if (!at) return html`<span>–</span>`;
   const left = Date.parse(at) - Date.now();
   if (left <= 0) return html`<span class="bad nowrap" title=${at}>✗ expired</span>`;
-  const soon = left < soonMillis;
+  const soon = !calm && left < soonMillis;
   return html`<span class="nowrap ${soon ? "care" : ""}" title=${at}
     >${soon && "⚠ "}in ${duration(left)}</span
   >`;
@@ -43,7 +47,6 @@ const below = (text) => html`<div class="soft small">${text}</div>`;
 
 /** @param {any} n */
 function state(n) {
-  if (n.status === "Retired") return html`<${Badge}>Retired<//>`;
   if (n.status === "Pending")
     return html`<div>
       <${Badge} kind="info">Pending<//>
@@ -75,12 +78,12 @@ function formerState(n) {
   return html`<${Badge}>was ${n.primary ? "primary" : was}<//>`;
 }
 
-/** @param {any} n */
+/** The warning about it is at the top of the page. @param {any} n */
 function platform(n) {
   if (n.platform === "virtual")
-    return html`<div><${Badge} kind="care">virtual<//>${below("not\u00a0confidential")}</div>`;
+    return html`<div><${Badge}>virtual<//>${below("not\u00a0confidential")}</div>`;
   if (n.firmwareOnly)
-    return html`<div><${Badge} kind="care">${n.platform}<//>${below("firmware\u00a0only")}</div>`;
+    return html`<div><${Badge}>${n.platform}<//>${below("firmware\u00a0only")}</div>`;
   return n.platform || "–";
 }
 
@@ -125,24 +128,54 @@ function trustButton(n) {
   >`;
 }
 
+/** @param {any} n */
+const identity = (n) =>
+  html`<div>
+    ${
+      n.name &&
+      html`<div>
+        <strong><${Line} text=${n.name} /></strong>
+      </div>`
+    }<${Line} text=${n.address} />${below(html`<${Id} id=${n.id} />`)}
+  </div>`;
+
+/** Each restart leaves a retired node behind, so they are folded away. @param {{of: any[]}} p */
+const Retired = ({ of }) =>
+  of.length > 0 &&
+  html`<details>
+    <summary>${plural(of.length, "retired node", "retired nodes")}</summary>
+    <${Table}
+      label="Table of retired nodes"
+      head=${["Node", "Operator"]}
+      rows=${of.map((n) => [identity(n), n.operator ? operator(n.operator) : "–"])}
+    />
+  </details>`;
+
+/** @param {any} n */
+const isRetired = (n) => n.status === "Retired";
+
 /** @param {{verdict: Verdict, me: any}} p */
-export function NodeTable({ verdict: { seen, current }, me }) {
+export function NodeTable({ verdict: { seen, current, kind }, me }) {
   const canPropose = current && me?.status === "Active";
-  const rows = (seen?.nodes ?? []).map((n) => [
-    html`<div>
-      ${n.name && html`<div><strong>${n.name}</strong></div>`}<${Line}
-        text=${n.address}
-      />${below(html`<${Id} id=${n.id} />`)}
-    </div>`,
-    current ? state(n) : formerState(n),
-    n.operator ? operator(n.operator) : "–",
-    html`<${Line} text=${n.version.replace(/^ccf-[\d.]+-concordat-/, "") || "–"} />`,
-    platform(n),
-    disk(n.disk),
-    canPropose && n.status === "Pending" ? trustButton(n) : html`<${Expiry} at=${n.expires} />`,
-  ]);
+  const nodes = seen?.nodes ?? [];
+  const rows = nodes
+    .filter((n) => !isRetired(n))
+    .map((n) => [
+      identity(n),
+      current ? state(n) : formerState(n),
+      n.operator ? operator(n.operator) : "–",
+      html`<${Line} text=${n.version.replace(/^ccf-[\d.]+-concordat-/, "") || "–"} />`,
+      platform(n),
+      disk(n.disk),
+      canPropose && n.status === "Pending"
+        ? trustButton(n)
+        : html`<${Expiry} at=${n.expires} calm=${kind === "good"} />`,
+    ]);
   const head = ["Node", "State", "Operator", "Version", "Platform", "Disk", "Certificate expires"];
-  return html`<${Table} label="Table of nodes" head=${head} rows=${rows} />`;
+  return html`<div>
+    <${Table} label="Table of nodes" head=${head} rows=${rows} />
+    <${Retired} of=${nodes.filter(isRetired)} />
+  </div>`;
 }
 
 /** @param {{verdict: Verdict, me: any}} p */

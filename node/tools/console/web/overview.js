@@ -1,7 +1,7 @@
 // @ts-check
 // The first page: the verdict, the quorum, what waits for me, and the service at a glance.
 
-import { Card, Empty, Facts, Fault, Stats, html, useCall } from "./shared/ui.js";
+import { Card, Empty, Facts, Fault, Stats, Time, html, useCall } from "./shared/ui.js";
 import { Expiry, NodeTable } from "./nodes.js";
 import { Plots } from "./plots.js";
 import { List, waitsFor } from "./proposals.js";
@@ -19,7 +19,7 @@ export function Overview({ verdict: v, me, service, notices }) {
     <${Headline} of=${v} />
     ${notices}
     <${Advice} of=${v} />
-    ${v.current && html`<${Figures} seen=${v.seen} me=${me} waiting=${waiting} />`}
+    ${v.current && html`<${Figures} seen=${v.seen} calm=${v.state === "healthy"} me=${me} waiting=${waiting} />`}
     <${Duty} of=${v} />
     ${v.current && service && html`<${Waiting} list=${waiting} error=${proposals.error} me=${me} />`}
     ${v.current && html`<${Plots} brief />`}
@@ -34,8 +34,8 @@ export function Overview({ verdict: v, me, service, notices }) {
   </div>`;
 }
 
-/** @param {{seen: import("./verdict.js").Seen, me: any, waiting?: unknown[]}} p */
-function Figures({ seen: { counts: c, quorum, nodes, expires }, me, waiting }) {
+/** @param {{seen: import("./verdict.js").Seen, calm: boolean, me: any, waiting?: unknown[]}} p */
+function Figures({ seen: { counts: c, quorum, nodes, expires }, calm, me, waiting }) {
   const pending = nodes.filter((n) => n.status === "Pending" && n.alive !== false).length;
   const figures = [
     {
@@ -55,8 +55,8 @@ function Figures({ seen: { counts: c, quorum, nodes, expires }, me, waiting }) {
     },
     {
       name: "Service certificate expires",
-      value: html`<${Expiry} at=${expires} />`,
-      note: expires && new Date(expires).toLocaleDateString(undefined, { dateStyle: "medium" }),
+      value: html`<${Expiry} at=${expires} calm=${calm} />`,
+      note: expires && html`<${Time} at=${expires} />`,
     },
   ];
   return html`<${Stats} of=${figures} />`;
@@ -85,10 +85,13 @@ function Waiting({ list, error, me }) {
 }
 
 /** @param {{service: any, summary: any}} p */
-function About({ service, summary: { power_cut: powerCut, certificates, storage, time, jobs } }) {
+function About({ service, summary }) {
+  const { power_cut: powerCut, set_aside: setAside, certificates, storage, time, jobs } = summary;
   const facts = [
     ["Service fingerprint", html`<code>${service.fingerprint}</code>`],
     ["Recoveries", String(service.recoveries)],
+    summary.upgrade && ["Upgrade", html`<${Sentence} text=${summary.upgrade} />`],
+    summary.well && setAside && ["Set aside", html`<${Sentence} text=${setAside} />`],
     powerCut && ["After a power cut", html`<${Sentence} text=${powerCut} />`],
     certificates && ["Certificates", html`<${Sentence} text=${certificates} />`],
     storage && ["Storage", html`<${Sentence} text=${storage} />`],

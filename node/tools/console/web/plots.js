@@ -102,6 +102,10 @@ const formatNumber = (n) =>
 const formatTime = (seconds, timeStyle = "medium") =>
   new Date(seconds * 1000).toLocaleTimeString(undefined, { timeStyle, hourCycle: "h23" });
 
+/** The same with its zone. @param {number} seconds since 1970 */
+const formatMoment = (seconds) =>
+  new Date(seconds * 1000).toLocaleTimeString(undefined, { timeStyle: "long", hourCycle: "h23" });
+
 /** How far a key moves in time, in points. @type {Record<string, number>} */
 const moves = {
   ArrowLeft: -1,
@@ -131,7 +135,7 @@ function Plot({ of: data, kind, chosen, choose, brief }) {
     e.preventDefault();
     goTo(i + moves[e.key]);
   };
-  const time = formatTime(data.at[i]);
+  const time = formatMoment(data.at[i]);
   return html`<div class="card plot">
     <div class="row apart">
       <h3>${kind.title}</h3>
@@ -172,7 +176,7 @@ const keyItem = (s, style, i) =>
 function Numbers({ of: data, kind, series }) {
   const [open, show] = useState(false);
   const row = (/** @type {number} */ at, /** @type {number} */ i) => [
-    formatTime(at),
+    formatMoment(at),
     ...series.map((s) => formatNumber(s.values[i])),
   ];
   return html`<details onToggle=${(/** @type {any} */ e) => show(e.currentTarget.open)}>

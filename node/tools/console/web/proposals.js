@@ -9,6 +9,7 @@ import {
   Code,
   Command,
   Empty,
+  Facts,
   Fault,
   Heading,
   Id,
@@ -23,7 +24,7 @@ import {
   useEffect,
   useState,
 } from "./shared/ui.js";
-import { Effects, Summary, Warnings, differences } from "./effects.js";
+import { Changes, Consequences, Dangers, Summary, Warnings, differences } from "./effects.js";
 import { signed } from "./vault.js";
 
 /** Whether a proposal of the list waits for this member's vote. @param {any} me @param {any} p */
@@ -143,13 +144,33 @@ export function Proposal({ id, me }) {
     </div>
     <${Verdict} of=${data} />
     <div class="split">
-      <div><${Steps} of=${data} /><${Note} of=${data.note} /></div>
+      <div>
+        ${data.upgrade && html`<${Upgrade} of=${data} />`}
+        <${Steps} of=${data} />
+        <${Warnings} of=${data.preview} />
+        <${Note} of=${data.note} />
+      </div>
       <div><${Votes} of=${data} /><${History} of=${data} /></div>
     </div>
-    ${data.preview && html`<${Effects} of=${data.preview} diffs=${data.diffs} />`}
+    ${data.preview && html`<${Changes} of=${data.preview} diffs=${data.diffs} constitution=${data.constitution} upgrade=${!!data.upgrade} />`}
     ${data.opens && html`<${Summary} text=${data.opens} />`}
     ${data.state === "Open" && me && html`<${Vote} of=${data} reload=${reload} mine=${data.proposer.id === me.id} />`}
   </section>`;
+}
+
+/** Both versions of an upgrade, each with whose word it is. @param {{of: any}} p */
+function Upgrade({ of: { upgrade: u, constitution: c } }) {
+  const verdict = c?.genuine
+    ? html`<${Badge} kind="good">Genuine<//>`
+    : html`<${Badge} kind="bad">Not the genuine update<//>`;
+  const facts = [
+    u.now && ["Now", u.now],
+    ["New", u.next],
+    u.measurement && ["New measurement", html`<code>${u.measurement}</code>`],
+    u.hostData && ["New host data", html`<code>${u.hostData}</code>`],
+    c && ["New constitution", verdict],
+  ];
+  return html`<${Card} title="The upgrade"><${Facts} of=${facts} /><//>`;
 }
 
 /** The actions of a proposal. Equal ones stand once. @param {{of: any}} p */
@@ -173,7 +194,7 @@ function Steps({ of: d }) {
           </li>`,
       )}
     </ol>
-    ${unsaid(0)}
+    ${unsaid(0)} ${d.preview && html`<${Consequences} of=${d.preview} />`}
     <details>
       <summary>
         The text that is voted on${d.unverified ? "" : ": ✓ it is what the proposer signed"}
@@ -237,6 +258,7 @@ function Votes({ of: d }) {
       )}
     </ul>
     ${d.gone > 0 && html`<p class="soft">${d.gone} of members who were removed since: not counted.</p>`}
+    ${d.votes.length > 0 && html`<p class="soft small">Each time is the one that the member signed.</p>`}
   <//>`;
 }
 
@@ -246,6 +268,9 @@ function Ballot({ of: v }) {
   return html`<li>
     <div class="row apart">
       <span><${Who} of=${v.member} /></span><${Badge} kind=${v.void ? "" : kind}>${words}<//>
+    </div>
+    <div class="soft small">
+      ${v.signedAt === null ? "This node does not find its time. The ledger has it." : html`<${Time} at=${v.signedAt * 1000} />`}
     </div>
     ${v.void && html`<div class="soft small">Not counted: not an active member.</div>`}
     ${v.failure && html`<div class="small"><${Line} text=${v.failure} /></div>`}
@@ -267,6 +292,7 @@ function History({ of: d }) {
             html`<li class="row apart">
               <span>${e.memberId && html`<${Line} text=${name(e.memberId)} /> `}${e.what}</span>
               <span class="soft">transaction ${e.transactionId}</span>
+              ${e.createdAt && html`<span class="soft"><${Time} at=${e.createdAt * 1000} /></span>`}
             </li>`,
         )}
       </ul>
@@ -284,7 +310,7 @@ const Moved = ({ list }) =>
     </ul>
   <//>`;
 
-/** What matters most, first. @param {{of: any}} p */
+/** What would make the rest of the page untrue. Only that comes before it. @param {{of: any}} p */
 function Verdict({ of: d }) {
   const p = d.preview;
   return html`<div>
@@ -297,7 +323,6 @@ function Verdict({ of: d }) {
         deciding vote would not count.<//
       >`
     }
-    <${Warnings} of=${p} />
   </div>`;
 }
 
@@ -337,7 +362,7 @@ function Vote({ of: d, reload, mine }) {
     await reload();
   };
   return html`<${Card} title="Your vote">
-    ${!d.mine && html`<${Warnings} of=${d.preview} />`}
+    ${!d.mine && html`<${Dangers} of=${d.preview} />`}
     <p>${consequence(d)}</p>
     <div class="acts">
       ${!d.mine && html`<${Act} main act=${vote(true, false)}>Vote yes<//><${Act} act=${vote(false, false)}>Vote no<//>`}

@@ -50,6 +50,12 @@ const states = {
     says: "The disk of a node is full. Writes are refused once that is so for a majority.",
     advice: ["Have its operator make room, or replace the node by one with a larger disk."],
   },
+  diskLow: {
+    kind: "care",
+    title: "Needs attention",
+    says: "The disk of a node is running low.",
+    advice: ["Have its operator make room, or replace the node by one with a larger disk."],
+  },
   untold: { kind: "", title: "Open", says: "Its nodes do not report their health, as with CCF." },
   opening: { kind: "", title: "Not open yet" },
   recovering: { kind: "care", title: "In recovery" },
@@ -191,9 +197,13 @@ export function Advice({ of: v }) {
   );
 }
 
-/** What `concordat status` says of unseen changes and dropped entries. @param {{of: Verdict}} p */
+/**
+ * What `concordat status` says of unseen changes and dropped entries. Entries that are harmless, so
+ * that all is well, are among the facts of the overview instead.
+ * @param {{of: Verdict}} p
+ */
 export function Cautions({ of: { summary } }) {
-  return [summary?.members, summary?.set_aside]
+  return [summary?.members, !summary?.well && summary?.set_aside]
     .filter(Boolean)
     .map((text) => html`<${Notice} kind="care"><${Sentence} text=${text} /><//>`);
 }

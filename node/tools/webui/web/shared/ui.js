@@ -290,6 +290,17 @@ export function duration(ms) {
   return s < 2 * 86400 ? `${Math.floor(s / 3600)} h` : `${Math.floor(s / 86400)} days`;
 }
 
+/** The format of a moment. It names the zone, since members sit in several. */
+const moments = new Intl.DateTimeFormat(undefined, {
+  year: "numeric",
+  month: "short",
+  day: "numeric",
+  hour: "numeric",
+  minute: "2-digit",
+  second: "2-digit",
+  timeZoneName: "short",
+});
+
 /**
  * A moment in the reader's time zone, or how long ago it was. Its title is the time in UTC.
  * @param {{at: string | number, ago?: boolean}} p at is RFC 3339, or milliseconds since 1970
@@ -298,12 +309,9 @@ export function Time({ at, ago = false }) {
   const date = new Date(at);
   if (Number.isNaN(date.getTime())) return html`<span>–</span>`;
   const past = Date.now() - date.getTime();
-  const text =
-    ago && past > -1000
-      ? `${duration(past)} ago`
-      : date.toLocaleString(undefined, { dateStyle: "medium", timeStyle: "medium" });
+  const text = ago && past > -1000 ? `${duration(past)} ago` : moments.format(date);
   const utc = date.toISOString();
-  return html`<time class="nowrap" datetime=${utc} title=${utc}>${text}</time>`;
+  return html`<time datetime=${utc} title=${utc}>${text}</time>`;
 }
 
 /** What went wrong, read out when it appears. @param {{text: string}} p */
