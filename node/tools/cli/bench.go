@@ -30,6 +30,7 @@ type benchApp struct{ *cmdutil.App }
 type benchFlags struct {
 	service     cmdutil.ServiceFlags
 	cert, key   string // of the user
+	signer      string // instead of key
 	method      string
 	data        string
 	contentType string
@@ -62,6 +63,8 @@ func benchCommand(base *cmdutil.App) *cobra.Command {
 	f.service.AddFlags(c, base.Env)
 	c.Flags().StringVar(&f.cert, "user-cert", "", "certificate of the user who sends the requests")
 	c.Flags().StringVar(&f.key, "user-key", "", "private key of that certificate")
+	c.Flags().StringVar(&f.signer, "signer", "",
+		"instead of --user-key: program that signs with a key in a vault, once for each connection")
 	c.Flags().StringVar(&f.method, "method", "",
 		"method of the requests; the default is POST with --data, and GET without")
 	c.Flags().StringVar(&f.data, "data", "", "body of the requests, or @FILE")
@@ -99,7 +102,9 @@ func (f *benchFlags) validate() error {
 		return cmdutil.Usagef("--duration %s: want more than 0", f.duration)
 	case f.keys < 1:
 		return cmdutil.Usagef("--keys %d: want more than 0", f.keys)
-	case (f.cert == "") != (f.key == ""):
+	case f.signer != "" && (f.cert == "" || f.key != ""):
+		return cmdutil.Usagef("--signer needs --user-cert, and no --user-key")
+	case f.signer == "" && (f.cert == "") != (f.key == ""):
 		return cmdutil.Usagef("--user-cert and --user-key are needed together")
 	case f.wait != "" && f.wait != "committed" && f.wait != "committed+receipt":
 		return cmdutil.Usagef("--wait %q: want committed or committed+receipt", f.wait)
@@ -220,7 +225,7 @@ const maxConcurrentDials = 16
 // openConnections opens all connections to the first address.
 func (f *benchFlags) openConnections(ctx context.Context,
 	request func(int) []byte) ([]load.Caller, error) {
-	conf, address, err := f.dialConfig()
+	conf, address, err := f.dialConfig(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -287,7 +292,7 @@ func firstListening(urls []string) string {
 }
 
 // dialConfig returns the address of the connections and their trusted certificates.
-func (f *benchFlags) dialConfig() (*tls.Config, string, error) {
+func (f *benchFlags) dialConfig(ctx context.Context) (*tls.Config, string, error) {
 	text := firstListening(strings.Split(f.service.URL, ","))
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "https" || u.Port() == "" {
@@ -307,14 +312,30 @@ func (f *benchFlags) dialConfig() (*tls.Config, string, error) {
 	if f.cert == "" {
 		return conf, u.Host, nil
 	}
-	cert, key, err := f.service.Credentials.ReadPair("user", f.cert, f.key)
-	if err != nil {
-		return nil, "", err
-	}
-	id, err := client.Identity(cert, key)
+	id, err := f.loadIdentity(ctx)
 	if err != nil {
 		return nil, "", err
 	}
 	conf.Certificates = []tls.Certificate{*id}
 	return conf, u.Host, nil
+}
+
+// loadIdentity returns the user's certificate with its key.
+func (f *benchFlags) loadIdentity(ctx context.Context) (*tls.Certificate, error) {
+	if f.signer == "" {
+		cert, key, err := f.service.Credentials.ReadPair("user", f.cert, f.key)
+		if err != nil {
+			return nil, err
+		}
+		return client.Identity(cert, key)
+	}
+	cert, err := f.service.Credentials.ReadCert(f.cert)
+	if err != nil {
+		return nil, fmt.Errorf("user certificate: %w", err)
+	}
+	sign, err := cmdutil.NewProgramSigner(f.signer)
+	if err != nil {
+		return nil, err
+	}
+	return client.VaultIdentity(ctx, cert, sign)
 }

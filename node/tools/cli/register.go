@@ -41,6 +41,7 @@ type registerFlags struct {
 	tokenFile                  string
 	subject, contentType, out  string
 	issuerCert, issuerKey, did string
+	issuerSigner               string
 }
 
 func (a *app) registerCmd() *cobra.Command {
@@ -70,11 +71,15 @@ func (a *app) registerCmd() *cobra.Command {
 		"the signer's certificate and those of its authorities (default: "+issuerCertFile+")")
 	flags.StringVar(&f.issuerKey, "issuer-key", "",
 		"the signer's private key (default: "+issuerKeyFile+", or in the file of --issuer-cert)")
+	flags.StringVar(&f.issuerSigner, "issuer-signer", "",
+		"instead of --issuer-key: program that signs with the issuer's key in a vault, as --signer does")
 	flags.StringVar(&f.did, "issuer", "",
 		"did:x509 of the issuer (default: by the last certificate and the signer's common name)")
 	flags.StringVar(&f.caller.as, "as", "", "name of the caller, e.g. user0")
 	flags.StringVar(&f.caller.cert, "cert", "", "certificate of the caller, instead of --as")
 	flags.StringVar(&f.caller.key, "key", "", "private key of the caller, instead of --as")
+	flags.StringVar(&f.caller.signer, "signer", "",
+		"instead of --key: program that signs with the caller's key in a vault")
 	flags.StringVar(&f.tokenFile, "token-file", "",
 		"file with the caller's bearer token; - reads standard input")
 	return cmdutil.AllowIDOutput(c)
@@ -112,7 +117,7 @@ func (a *app) runRegister(ctx context.Context, f *registerFlags, file string) er
 		return err
 	}
 	defer c.Close()
-	signer, err := a.loadIssuer(f)
+	signer, err := a.loadIssuer(ctx, f)
 	if err != nil {
 		return err
 	}
@@ -164,7 +169,10 @@ func (a *app) bearerHeader(file string) (http.Header, error) {
 }
 
 // loadIssuer reads the issuer's files. It makes the default ones if both are missing.
-func (a *app) loadIssuer(f *registerFlags) (*issuer.Issuer, error) {
+func (a *app) loadIssuer(ctx context.Context, f *registerFlags) (*issuer.Issuer, error) {
+	if f.issuerSigner != "" {
+		return f.loadVaultIssuer(ctx)
+	}
 	if f.issuerCert+f.issuerKey+f.did == "" && !fileExists(issuerCertFile) &&
 		!fileExists(issuerKeyFile) {
 		if err := createIssuerFiles(); err != nil {
@@ -183,6 +191,34 @@ func (a *app) loadIssuer(f *registerFlags) (*issuer.Issuer, error) {
 		return nil, fmt.Errorf("the issuer's key does not fit its certificate: %w", err)
 	}
 	return issuer.New(f.did, pair.PrivateKey.(crypto.Signer), pair.Certificate)
+}
+
+// loadVaultIssuer reads the certificates of an issuer whose key is in a vault.
+func (f *registerFlags) loadVaultIssuer(ctx context.Context) (*issuer.Issuer, error) {
+	if f.issuerKey != "" {
+		return nil, usage("--issuer-key and --issuer-signer exclude each other: name one source of the key")
+	}
+	text, err := f.caller.service.Credentials.ReadCert(cmp.Or(f.issuerCert, issuerCertFile))
+	if err != nil {
+		return nil, fmt.Errorf("issuer certificate: %w", err)
+	}
+	certs, err := keys.ParseCertsPEM(text)
+	if err != nil {
+		return nil, fmt.Errorf("issuer certificate: %w", err)
+	}
+	sign, err := cmdutil.NewProgramSigner(f.issuerSigner)
+	if err != nil {
+		return nil, err
+	}
+	id, err := client.VaultIdentity(ctx, keys.CertPEM(certs[0].Raw), sign)
+	if err != nil {
+		return nil, fmt.Errorf("issuer certificate: %w", err)
+	}
+	var chain [][]byte
+	for _, cert := range certs {
+		chain = append(chain, cert.Raw)
+	}
+	return issuer.New(f.did, id.PrivateKey.(crypto.Signer), chain)
 }
 
 func createIssuerFiles() error {

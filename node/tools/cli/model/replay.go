@@ -26,6 +26,7 @@ import (
 
 type replayFlags struct {
 	cmdutil.ServiceFlags
+	signer                      string
 	memory                      memoryFlag
 	claims, receipt             string
 	remote                      bool
@@ -63,6 +64,8 @@ func (a app) replayCmd() *cobra.Command {
 	f.AddFlags(c, a.Env)
 	c.Flags().StringVar(&f.cert, "cert", "", "certificate of the caller or auditor who asks")
 	c.Flags().StringVar(&f.key, "key", "", "private key of that certificate")
+	c.Flags().StringVar(&f.signer, "signer", "",
+		"instead of --key: program that signs with a key in a vault, as for `concordat gov`")
 	c.Flags().StringVar(&f.transaction, "transaction", "",
 		"transaction of the inference, for --ask (default: the one that the answer names)")
 	c.Flags().StringVar(&f.pin, "pin", "", "file that says which code the asked node must run")
@@ -197,13 +200,14 @@ func (a app) recomputeLocally(ctx context.Context, memory memoryFlag, model stri
 	})
 }
 
-func (f *replayFlags) connect() (service *client.Client, err error) {
+func (f *replayFlags) connect(ctx context.Context) (service *client.Client, err error) {
 	if f.pin != "" {
 		if f.VerifyEvidence, err = f.policy.LoadPinVerifier(f.pin); err != nil {
 			return nil, err
 		}
 	}
-	return f.ConnectAs("caller", f.cert, f.key)
+	by := cmdutil.SignerFlags{MemberCert: f.cert, MemberKey: f.key, Program: f.signer}
+	return by.Connect(ctx, &f.ServiceFlags, "caller")
 }
 
 // verifyAtNode lets a node check the claims of an answer.
@@ -213,7 +217,7 @@ func (a app) verifyAtNode(ctx context.Context, f *replayFlags, r *protocol.Reque
 	if r.Transaction == "" {
 		return cmdutil.Usagef("the answer names no transaction: name it with --transaction")
 	}
-	service, err := f.connect()
+	service, err := f.connect(ctx)
 	if err != nil {
 		return err
 	}
