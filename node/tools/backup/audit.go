@@ -32,7 +32,8 @@ type findingsError string
 
 func (e findingsError) Error() string { return string(e) }
 
-// auditFile audits a chunk that is alone in its folder. It notes the transaction at atLeast.
+// auditFile audits a chunk that is alone in its folder, or the files of a tail from their first one
+// on. It notes the transaction at atLeast.
 func auditFile(file string, o audit.Options, atLeast ledger.Seqno) (*auditedChunk, *audit.Point,
 	error) {
 	s := &auditedChunk{size: fileSize(file)}
@@ -45,6 +46,9 @@ func auditFile(file string, o audit.Options, atLeast ledger.Seqno) (*auditedChun
 			return
 		}
 		s.observeEntry(seen.Entry)
+		if signedAt, ok := SignedAt(seen.Entry); ok && !s.Committed {
+			s.signedAt = signedAt
+		}
 		if seen.Seqno == atLeast {
 			s.atLeast = seen.Entry.ID()
 		}
@@ -64,6 +68,9 @@ func auditFile(file string, o audit.Options, atLeast ledger.Seqno) (*auditedChun
 		return nil, nil, fmt.Errorf("%w: %w", ErrRefused, findingsError(formatFindings(report)))
 	}
 	s.lastID, s.root = at.Last, at.Root
+	if !s.Committed {
+		s.Last = at.Last.Seqno
+	}
 	s.service, s.serviceKey = unique.Make(report.Service.Cert).Value(), report.Service.KeyID
 	s.signed = at.Belongs(at.ServiceCert(), o.NodeSignatures) == nil
 	return s, at, nil

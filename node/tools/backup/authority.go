@@ -69,7 +69,7 @@ func (j *Job) resolveAuthority(ctx context.Context, authority *x509.Certificate,
 	case *Folders:
 		// nearly always the service is that of the last run, which saves the search
 		if end != nil && end.Belongs(keys.CertPEM(authority.Raw), j.NodeSignatures) == nil &&
-			from.VerifyNewestChunk(j.Staging, end.ServiceCert()) == nil {
+			from.endsWith(j.Staging, end.ServiceCert()) {
 			return end.ServiceCert(), nil
 		}
 		service, err := from.certifiedService(authority)
@@ -81,6 +81,15 @@ func (j *Job) resolveAuthority(ctx context.Context, authority *x509.Certificate,
 	return nil, errors.New("this source needs the certificate of the service, not of its authority")
 }
 
+// endsWith reports whether a service made the last signature in the folders.
+func (f *Folders) endsWith(staging string, service []byte) bool {
+	rest, err := readTail(f.ledger, f.LastSeqno(context.Background()))
+	if err == nil && rest.Missing > 0 {
+		return f.isTailOf(staging, trustAnchor{service, f.NodeSignatures})
+	}
+	return f.VerifyNewestChunk(staging, service) == nil
+}
+
 var errUncertified = fmt.Errorf("%w: the source names no service that this authority certified: give the certificate of the service", ErrRefused)
 
 // certifiedService returns the authority's certificate for the node's service.
@@ -88,22 +97,25 @@ func (r *Remote) certifiedService(ctx context.Context,
 	authority *x509.Certificate) ([]byte, error) {
 	var network struct {
 		Endorsement string `json:"ca_endorsement"`
+		Announced   struct {
+			Endorsement string `json:"ca_endorsement"`
+		} `json:"announced_authority"`
 	}
 	if err := r.Client.GetJSON(ctx, "/node/network", &network); err != nil {
 		return nil, err
 	}
-	return verifyEndorsement(network.Endorsement, authority)
+	return verifyEndorsement(network.Endorsement+network.Announced.Endorsement, authority)
 }
 
-// certifiedService returns the authority's certificate for a service in the newest committed chunk
-// that changes the authority.
+// certifiedService returns the authority's certificate for a service in the newest file that
+// changes the authority.
 func (f *Folders) certifiedService(authority *x509.Certificate) ([]byte, error) {
-	d, err := chunk.DirOptions{CommittedOnly: true}.Open(f.ledger...)
+	d, err := chunk.OpenDir(f.ledger...)
 	if err != nil {
 		return nil, err
 	}
 	errChunkEnd := errors.New("the chunk ends")
-	for _, c := range slices.Backward(f.chunks) {
+	for _, c := range slices.Backward(d.Chunks()) {
 		endorsement, found := "", false
 		err := d.WalkParsed(c.First, func(e *ledger.Entry, _ chunk.Item) error {
 			if e.Seqno > c.Last {
@@ -126,8 +138,9 @@ func (f *Folders) certifiedService(authority *x509.Certificate) ([]byte, error) 
 }
 
 func verifyEndorsement(text string, authority *x509.Certificate) ([]byte, error) {
-	if keys.CertifiedService([]byte(text), authority) == nil {
+	service := keys.CertifiedService([]byte(text), authority)
+	if service == nil {
 		return nil, errUncertified
 	}
-	return []byte(text), nil
+	return keys.CertPEM(service.Raw), nil
 }

@@ -4,6 +4,7 @@
 // A backup is a directory or a bucket that looks like a node's folders:
 //
 //	ledger/ledger_1-10.committed …   every chunk from the first on
+//	ledger.tail                      what the service signed after the last chunk
 //	snapshots/snapshot_8_9.committed …
 //	models/37e7…-9a01….sealed …
 //	service_cert.pem                 of the service that signed last
@@ -12,8 +13,9 @@
 //
 // Chunks and snapshots are immutable, so a backup only grows. A run fetches a chunk to a folder of
 // this machine, audits it (ledger/audit) as the continuation of the chunks before it, and only then
-// stores it. It writes backup.json after the files that it names. So a run that is interrupted at
-// any point leaves a backup that is whole up to some chunk, and the next run continues from there.
+// stores it. It does the same with the tail, which a longer one replaces. It writes backup.json
+// after the files that it names. So a run that is interrupted at any point leaves a backup that is
+// whole up to some signature, and the next run continues from there.
 // At its end a run reads the newest chunk back, and looks for lost files. Verify checks the content
 // of an old backup, and does not trust backup.json.
 //
@@ -52,6 +54,7 @@ const (
 	snapshotFolder = "snapshots"
 	modelFolder    = "models"
 	manifestName   = "backup.json"
+	tailName       = "ledger.tail"
 	certName       = "service_cert.pem"
 	damageName     = "damage.json"
 	damagedFolder  = "damaged"
@@ -91,11 +94,13 @@ type Source interface {
 	Fetch(ctx context.Context, o Object, to io.Writer) error
 	// LastSeqno returns the last seqno that can be fetched, 0 if unknown.
 	LastSeqno(ctx context.Context) ledger.Seqno
-	// EndChunk ends the chunk that still grows, and returns once it is committed, so that a backup
-	// has everything up to now. The error tells who can end it, or why it is not ended.
-	EndChunk(ctx context.Context) error
+	// EndChunk ends the chunk that still grows if the source allows that, and returns once it is
+	// committed. Earlier releases and archives use only the chunks of a backup.
+	EndChunk(ctx context.Context)
 	// TailAfter describes what the service signed after a transaction.
 	TailAfter(ctx context.Context, after ledger.Seqno) (Tail, error)
+	// CopyEntries writes the entries from first to last, back to back.
+	CopyEntries(ctx context.Context, first, last ledger.Seqno, to io.Writer) error
 }
 
 // Store holds a backup. Names use slashes.
@@ -138,20 +143,23 @@ type Job struct {
 
 // Result tells what a run did.
 type Result struct {
-	Last     ledger.TxID // of the backup as it is now
-	Root     ledger.Digest
-	Chunks   int // copied in this run
-	Bytes    int64
-	Snapshot string   // copied in this run
-	Models   []string // likewise
-	// Waiting is the newest snapshot, if no committed chunk reaches it yet. It is copied when one
-	// does.
+	Last ledger.TxID // of the backup as it is now
+	Root ledger.Digest
+	// ChunksEnd is the last seqno of its chunks. The tail has those after it.
+	ChunksEnd ledger.Seqno
+	Chunks    int // copied in this run
+	Bytes     int64
+	Snapshot  string   // copied in this run
+	Models    []string // likewise
+	// Waiting is the newest snapshot, if the backup does not have it with its evidence yet.
 	Waiting string
 	// Newest is the newest snapshot in the backup, zero if it has none. Missed is a newer one that
 	// its chunks prove, and that the source does not have.
 	Newest snapshot.Name
 	Missed string
 	Lag    Lag
+	// Warnings tell of a tail that the run could not continue.
+	Warnings []string
 }
 
 // Run copies everything new. Files copied before an error stay.
@@ -166,20 +174,18 @@ func (j *Job) Run(ctx context.Context) (*Result, error) {
 	}
 	r := &jobRun{
 		Job: &resolved, verified: m.Point, services: m.Services, models: m.Models,
-		chunkBytes: m.ChunkBytes, snapshots: m.snapshotState,
+		chunkBytes: m.ChunkBytes, snapshots: m.snapshotState, mark: m.Tail,
 	}
-	r.result.Lag.EndChunkErr = j.From.EndChunk(ctx)
-	r.target = j.From.LastSeqno(ctx)
-	chunkErr := r.copyChunks(ctx)
-	if err := errors.Join(chunkErr, r.saveProgress(context.WithoutCancel(ctx))); err != nil {
+	if err := r.copyLedger(ctx); err != nil {
 		return &r.result, err
 	}
-	if r.verified == nil {
-		return nil, fmt.Errorf("a committed chunk with the first entry of the ledger is %w: %s",
-			ErrNotFound, r.result.Lag.firstChunkAdvice())
+	end := r.endPoint()
+	if end == nil {
+		return nil, cmp.Or(r.result.Lag.CopyErr, fmt.Errorf(
+			"a signature after the first entry of the ledger is %w: copy from a node that has the whole ledger", ErrNotFound))
 	}
-	err = r.trustAnchor().verifyPoint(r.verified)
-	if err == nil {
+	err = r.trustAnchor().verifyPoint(end)
+	if err == nil && r.verified != nil {
 		err = r.verifyStoredEnd(ctx)
 	}
 	if err == nil {
@@ -191,10 +197,13 @@ func (j *Job) Run(ctx context.Context) (*Result, error) {
 	if err != nil {
 		return &r.result, err
 	}
-	err = errors.Join(cmp.Or(damageError(r.damage), r.checkChunksPresent(ctx)),
-		r.copySnapshots(ctx), r.copyModels(ctx))
-	r.result.Last, r.result.Root = r.verified.Last, r.verified.Root
-	r.result.Lag.Tail, r.result.Lag.TailErr = j.From.TailAfter(ctx, r.verified.Last.Seqno)
+	if r.verified != nil { // a snapshot ends a chunk
+		err = errors.Join(cmp.Or(damageError(r.damage), r.checkChunksPresent(ctx)),
+			r.copySnapshots(ctx))
+	}
+	err = errors.Join(err, r.copyModels(ctx))
+	r.result.Last, r.result.Root, r.result.ChunksEnd = end.Last, end.Root, seqnoOf(r.verified)
+	r.measureLag(ctx)
 	return &r.result, err
 }
 
@@ -203,8 +212,10 @@ func (j *Job) trustAnchor() trustAnchor { return trustAnchor{j.ServiceCert, j.No
 // jobRun is the state of a running Job.
 type jobRun struct {
 	*Job
-	verified     *audit.Point // up to here the store is known to be good
-	saved        *audit.Point // the point that this run wrote to backup.json
+	verified     *audit.Point // up to here the chunks of the store are known to be good
+	tail         *stagedTail  // continues them in the store; nil for none
+	mark         tailMark     // as in the manifest
+	isUnsaved    bool         // backup.json lacks a chunk or the mark
 	unsavedBytes int64
 	// services wrote the ledger, one after the other.
 	services   []string
@@ -216,12 +227,34 @@ type jobRun struct {
 	result     Result
 }
 
+// copyLedger copies the new chunks, and then the tail.
+func (r *jobRun) copyLedger(ctx context.Context) error {
+	if r.verified == nil {
+		if err := r.adoptFirstTail(ctx); err != nil {
+			return err
+		}
+	}
+	r.From.EndChunk(ctx)
+	r.target = r.From.LastSeqno(ctx)
+	for _, step := range []func(context.Context) error{r.copyChunks, r.copyTail} {
+		if err := errors.Join(step(ctx), r.saveProgress(context.WithoutCancel(ctx))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// endPoint returns where the backup ends, nil if it is empty.
+func (r *jobRun) endPoint() *audit.Point {
+	if r.tail != nil {
+		return r.tail.point
+	}
+	return r.verified
+}
+
 func (r *jobRun) copyChunks(ctx context.Context) error {
 	for ctx.Err() == nil {
-		next := ledger.Seqno(1)
-		if r.verified != nil {
-			next = r.verified.Last.Seqno + 1
-		}
+		next := seqnoOf(r.verified) + 1
 		o, err := r.From.Chunk(ctx, next)
 		if errors.Is(err, ErrNotFound) {
 			return nil
@@ -255,7 +288,8 @@ func (r *jobRun) copyChunk(ctx context.Context, o Object, next ledger.Seqno) err
 		return err
 	}
 	audited, at, err := auditFile(file,
-		audit.Options{Resume: r.verified, Partial: r.verified == nil && dirStartsLedger(dir)}, 0)
+		audit.Options{Resume: r.verified, Partial: r.verified == nil && dirStartsLedger(dir)},
+		r.mark.lastID().Seqno)
 	if bad, ok := errors.AsType[findingsError](err); ok {
 		err = fmt.Errorf("%w: it does not continue the chunks before it, and was not copied: %w",
 			ErrRefused, bad)
@@ -263,6 +297,9 @@ func (r *jobRun) copyChunk(ctx context.Context, o Object, next ledger.Seqno) err
 	if err == nil && r.verified != nil && r.trustAnchor().verifyPoint(r.verified) == nil {
 		// else anybody could end a good backup with a made-up chunk
 		err = r.trustAnchor().verifyPoint(at)
+	}
+	if err == nil {
+		err = r.checkCoversTail(ctx, audited)
 	}
 	if err != nil {
 		return err
@@ -277,7 +314,7 @@ func (r *jobRun) copyChunk(ctx context.Context, o Object, next ledger.Seqno) err
 	r.snapshots.addEvidence(audited.evidence)
 	r.result.Chunks++
 	r.result.Bytes += size
-	r.unsavedBytes += size
+	r.unsavedBytes, r.isUnsaved = r.unsavedBytes+size, true
 	if r.OnProgress != nil {
 		r.OnProgress(Progress{
 			Seqno: at.Last.Seqno, Target: max(r.target, at.Last.Seqno), Bytes: r.result.Bytes,
@@ -301,34 +338,44 @@ func fetchToFile(ctx context.Context, from objectFetcher, o Object, file string)
 	return size, errors.Join(err, seekErr, out.Close())
 }
 
-// saveProgress writes the certificate and backup.json, if there are new chunks.
+// saveProgress writes the certificate and backup.json, if the backup has grown.
 func (r *jobRun) saveProgress(ctx context.Context) error {
-	if r.verified == nil || r.verified == r.saved || r.result.Chunks == 0 {
+	if !r.isUnsaved || r.verified == nil {
 		return nil
 	}
-	if err := r.saveCert(ctx); err != nil {
-		return err
+	if r.tail == nil { // the certificate of a tail comes after the backup.json that names it
+		if err := r.saveCert(ctx); err != nil {
+			return err
+		}
 	}
 	if err := r.saveManifest(ctx); err != nil {
 		return err
 	}
-	r.saved, r.unsavedBytes = r.verified, 0
+	r.isUnsaved, r.unsavedBytes = false, 0
 	return nil
 }
 
 // saveCert writes service_cert.pem, unless it is right.
 func (r *jobRun) saveCert(ctx context.Context) error {
+	cert := r.endPoint().ServiceCert()
 	stored, err := readSmallObject(ctx, r.To, certName)
-	if err == nil && bytes.Equal(stored, r.verified.ServiceCert()) {
+	if err == nil && bytes.Equal(stored, cert) {
 		return nil
 	}
-	return r.To.Replace(ctx, certName, r.verified.ServiceCert())
+	return r.To.Replace(ctx, certName, cert)
 }
 
+// saveManifest writes backup.json, which a backup has from its first chunk on.
 func (r *jobRun) saveManifest(ctx context.Context) error {
+	if r.verified == nil {
+		return nil
+	}
 	m := backupManifest{
 		Point: r.verified, Services: r.services, Models: r.models, ChunkBytes: r.chunkBytes,
 		snapshotState: r.snapshots,
+	}
+	if r.mark.lastID().Seqno > r.verified.Last.Seqno {
+		m.Tail = r.mark
 	}
 	return m.save(ctx, r.To)
 }
@@ -344,8 +391,11 @@ func (r *jobRun) verifyStoredEnd(ctx context.Context) error {
 	if i < 0 {
 		return fmt.Errorf("%w: %s names a ledger up to %s, but the chunk that ends there is missing: %s", ErrRefused, manifestName, r.verified.Last, repairAdvice)
 	}
-	end, err := fetchAndVerifyEnd(ctx, storeFetcher{r.To, ledgerFolder}, list[i], r.Staging,
-		r.trustAnchor())
+	anchor := r.trustAnchor()
+	if r.tail != nil { // its signature covers the root, and it may be of a later service
+		anchor.service = r.verified.ServiceCert()
+	}
+	end, err := fetchAndVerifyEnd(ctx, storeFetcher{r.To, ledgerFolder}, list[i], r.Staging, anchor)
 	r.result.Lag.Newest = end.signedAt
 	if err == nil && end.root != r.verified.Root {
 		err = fmt.Errorf("%w: %s and %s are of different ledgers", ErrRefused, manifestName, list[i])

@@ -199,6 +199,7 @@ func TestGrowingLedger(t *testing.T) {
 	if waited == 0 {
 		t.Error("no run met a snapshot that was ahead of the chunks")
 	}
+	fixture.Must(s.run(t, slowly))(t) // for the tail
 	a, b := files(t, string(atOnce)), files(t, string(slowly))
 	for name, text := range a {
 		fixture.Equal(t, b[name], text, name, "differs")
@@ -428,7 +429,7 @@ func TestEmptySourceAndTarget(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := s.runFrom(t, t.TempDir(), empty); !errors.Is(err, ErrNotFound) ||
-		!strings.Contains(err.Error(), "trigger_ledger_chunk") {
+		!strings.Contains(err.Error(), "a node that has the whole ledger") {
 		t.Error(err)
 	}
 	if left := files(t, string(empty)); len(left) != 0 {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
@@ -13,7 +14,7 @@ import (
 	"concordat/ledger/snapshot"
 )
 
-// auditedChunk is a chunk that agrees with itself.
+// auditedChunk is a chunk that agrees with itself. One that is not Committed is the tail.
 type auditedChunk struct {
 	chunk.Name
 	size   int64
@@ -30,6 +31,8 @@ type auditedChunk struct {
 	evidence     []snapshot.ExpectedEvidence
 	// atLeast is the transaction that it has in the place of Check.AtLeast.
 	atLeast ledger.TxID
+	// signedAt is the time of the last signature of a tail, zero if it does not say.
+	signedAt time.Time
 	// err is why proveChunks does not take it for the service's.
 	err error
 }

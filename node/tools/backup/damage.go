@@ -38,6 +38,7 @@ func isOfFile(name string) func(Damage) bool {
 // Costs of files, and what mends them.
 const (
 	metadataCost = "a recovery does not need it: run the backup, which writes it again"
+	tailCost     = "a recovery ends with the last complete ledger file: run the backup, which copies the rest again"
 	strayCost    = "nothing needs it: remove it"
 	snapshotCost = "a recovery begins with another snapshot or the first entry: if no copy has it, remove it and run the backup again"
 	modelCost    = "a recovered service lacks this model: remove the file and " + badModelAdvice

@@ -139,14 +139,41 @@ func (f *Folders) Fetch(_ context.Context, o Object, to io.Writer) error {
 	return fmt.Errorf("%s: %w", o.Name, ErrNotFound)
 }
 
-// VerifyNewestChunk checks that the service signed the newest committed chunk, and so every chunk
-// before it. It refuses a ledger of another service at once. For an authority, Job.Run does this
-// once it knows the service.
+// VerifyNewestChunk checks that the service signed the newest committed chunk or what follows it,
+// and so every chunk before. It refuses a ledger of another service at once. For an authority,
+// Job.Run does this once it knows the service.
 func (f *Folders) VerifyNewestChunk(staging string, service []byte) error {
 	if len(f.chunks) == 0 || hasAuthority(service) {
 		return nil
 	}
+	anchor := trustAnchor{service, f.NodeSignatures}
 	_, err := fetchAndVerifyEnd(context.Background(), f, f.chunks[len(f.chunks)-1].Name, staging,
-		trustAnchor{service, f.NodeSignatures})
+		anchor)
+	if errors.Is(err, ErrRefused) && f.isTailOf(staging, anchor) {
+		return nil
+	}
 	return err
+}
+
+// isTailOf reports whether a service signed what follows the committed chunks.
+func (f *Folders) isTailOf(staging string, anchor trustAnchor) bool {
+	ctx := context.Background()
+	end := f.LastSeqno(ctx)
+	rest, err := f.TailAfter(ctx, end)
+	if err != nil || rest.Missing == 0 {
+		return false
+	}
+	file, remove, err := stagingPath(staging, tailName)
+	if err != nil {
+		return false
+	}
+	defer remove()
+	if appendEntries(ctx, f, end+1, rest.Last.Seqno, file) != nil {
+		return false
+	}
+	if _, err := unpackTail(file, end, file+".files"); err != nil {
+		return false
+	}
+	_, err = anchor.verifyChunkEnd(file + ".files")
+	return err == nil
 }

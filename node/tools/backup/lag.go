@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/http"
-	"strconv"
 	"time"
 
 	"concordat/ledger"
@@ -15,8 +13,7 @@ import (
 	"concordat/ledger/receipt"
 )
 
-// Tail describes the ledger of a source after some transaction: the part that no committed chunk
-// has yet, up to the newest signature.
+// Tail describes the ledger of a source after some transaction, up to the newest signature.
 type Tail struct {
 	Missing ledger.Seqno // number of transactions, signatures included
 	Last    ledger.TxID  // the newest of them, zero if there is none
@@ -32,9 +29,8 @@ type Lag struct {
 	Newest time.Time
 	// TailErr, unless nil, is the reason why the missing transactions are unknown.
 	TailErr error
-	// EndChunkErr is the reason why the chunk with the missing transactions did not end for this
-	// run, and who can end it. It is nil if the chunk ended.
-	EndChunkErr error
+	// CopyErr, unless nil, is why the run did not copy all that was committed when it began.
+	CopyErr error
 }
 
 // Age returns how long the oldest transaction that the backup lacks has been waiting, 0 if it lacks
@@ -54,13 +50,16 @@ func (l *Lag) Age(now time.Time) (age time.Duration, ok bool) {
 	return max(0, now.Sub(since)), true
 }
 
-// firstChunkAdvice tells how to get the first chunk.
-func (l *Lag) firstChunkAdvice() string {
-	if l.EndChunkErr == nil {
-		return "copy from a node that has the whole ledger"
+// measureLag notes what the backup lacks at the end of a run.
+func (r *jobRun) measureLag(ctx context.Context) {
+	lag := &r.result.Lag
+	if r.tail != nil {
+		lag.Newest = r.tail.signedAt
 	}
-	return "a chunk is committed when it is full, or when somebody ends it: " +
-		l.EndChunkErr.Error()
+	lag.Tail, lag.TailErr = r.From.TailAfter(ctx, r.result.Last.Seqno)
+	if from, ok := r.From.(*Remote); ok && lag.TailErr == nil && lag.Missing == 0 {
+		lag.TailErr = from.checkPrimary(ctx)
+	}
 }
 
 // SignedAt reports whether an entry is a signature transaction, and when it was made.
@@ -116,21 +115,23 @@ func readTail(dirs []string, after ledger.Seqno) (r Tail, err error) {
 	return r, err
 }
 
-// TailAfter implements Source. The node tells how far it is. The time when the oldest missing
-// transaction was signed is in the file that still grows. One block of that file is read.
+// TailAfter implements Source. The node tells how far it is, and so does its primary. The first of
+// the missing entries tell when the oldest was signed.
 func (r *Remote) TailAfter(ctx context.Context, after ledger.Seqno) (rest Tail, err error) {
 	last, err := r.Committed(ctx)
 	if err != nil {
 		return rest, fmt.Errorf("how far the service is: %w", err)
 	}
+	if primary := r.findPrimary(ctx); primary != nil {
+		if id, err := primary.committedSoon(ctx); err == nil && id.Seqno > last.Seqno {
+			last = id
+		}
+	}
 	if last.Seqno <= after {
 		return rest, nil
 	}
-	path := chunkRoute.path + strconv.FormatUint(after+1, 10) + "&include_committed_prefix=true"
-	a, err := r.Client.Do(ctx, http.MethodGet, path,
-		http.Header{"Range": {fmt.Sprintf("bytes=0-%d", fetchRangeSize-1)}}, nil)
-	if err == nil && a.Err() == nil && len(a.Body) > chunkHeaderSize {
-		rest = parseToFirstSignature(a.Body[chunkHeaderSize:], after)
+	if run, err := r.entriesOfEither(ctx, after+1); err == nil {
+		rest = parseToFirstSignature(run, after)
 	}
 	return Tail{Missing: last.Seqno - after, Last: last, Since: rest.Since}, ctx.Err()
 }

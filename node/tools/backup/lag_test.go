@@ -33,18 +33,10 @@ func (s recordedService) openChunk(t *testing.T) (file string, first ledger.Seqn
 func TestLagCountsMissingTransactions(t *testing.T) {
 	s := serviceNamed(t, "trio_log")
 	want := fixture.Must(audit.Verify([]string{s.ledger}, audit.Options{ServiceCert: s.cert}))(t)
-	r, err := s.run(t, Dir(t.TempDir()))
-	fixture.Check(t, err)
 	file, first := s.openChunk(t)
-	lag := r.Lag
-	if r.Last.Seqno != first-1 || lag.Last != want.LastSigned ||
-		lag.Missing != want.LastSigned.Seqno-r.Last.Seqno || lag.TailErr != nil ||
-		lag.EndChunkErr == nil {
-		t.Errorf("the backup reaches %s, the ledger %s, and the lag is %+v", r.Last,
-			want.LastSigned, lag)
-	}
-	if lag.Newest.IsZero() || lag.Since.Before(lag.Newest) {
-		t.Errorf("signed at %s, and then at %s", lag.Newest, lag.Since)
+	lag := Lag{Tail: fixture.Must(readTail([]string{s.ledger}, first-1))(t)}
+	if lag.Last != want.LastSigned || lag.Missing != want.LastSigned.Seqno-first+1 {
+		t.Errorf("the ledger reaches %s, and the lag is %+v", want.LastSigned, lag)
 	}
 	if age, ok := lag.Age(lag.Since.Add(time.Hour)); !ok || age != time.Hour {
 		t.Errorf("after an hour the age is %s, %t", age, ok)
@@ -53,9 +45,8 @@ func TestLagCountsMissingTransactions(t *testing.T) {
 	dir, _ := s.copyFirstChunks(t, 99)
 	torn := fixture.File(t, file)
 	fixture.Write(t, filepath.Join(dir, filepath.Base(file)), torn[:len(torn)-5])
-	r, err = s.runFrom(t, dir, Dir(t.TempDir()))
-	if err != nil || r.Lag.TailErr != nil || r.Lag.Since != lag.Since {
-		t.Errorf("a torn file: %+v, %v", r, err)
+	if rest, err := readTail([]string{dir}, first-1); err != nil || rest.Since != lag.Since {
+		t.Errorf("a torn file: %+v, %v", rest, err)
 	}
 }
 
@@ -83,7 +74,7 @@ func fakeRemote(t *testing.T, answer http.HandlerFunc) *Remote {
 	return &Remote{Client: c}
 }
 
-// TestTheLagOfANode: the node tells how far it is, and its open file since when.
+// TestTheLagOfANode: the node tells how far it is, and its entries since when.
 func TestTheLagOfANode(t *testing.T) {
 	s := serviceNamed(t, "trio_log")
 	file, first := s.openChunk(t)
@@ -92,8 +83,10 @@ func TestTheLagOfANode(t *testing.T) {
 		switch q.URL.String() {
 		case "/node/commit":
 			fmt.Fprintf(w, `{"transaction_id":"%s"}`, want.Last)
-		case fmt.Sprintf("/node/ledger_chunk?since=%d&include_committed_prefix=true", first):
-			http.ServeFile(w, q, file)
+		case "/node/network":
+			fmt.Fprint(w, `{"primary_id":null}`)
+		case entriesPath(first):
+			_, _ = w.Write(fixture.File(t, file)[chunkHeaderSize:])
 		default:
 			t.Errorf("asked for %s", q.URL)
 		}
@@ -106,8 +99,8 @@ func TestTheLagOfANode(t *testing.T) {
 	}
 }
 
-// TestANodeEndsItsChunk: the node ends it as soon as it may, and the run continues when the chunk
-// is committed.
+// TestANodeEndsItsChunk: the run continues when the chunk is committed, and at once if the node
+// refuses.
 func TestANodeEndsItsChunk(t *testing.T) {
 	asked, looked := 0, 0
 	r := fakeRemote(t, func(w http.ResponseWriter, q *http.Request) {
@@ -130,10 +123,11 @@ func TestANodeEndsItsChunk(t *testing.T) {
 				`{"error":{"code":"ResourceNotFound","message":"This node has no committed ledger chunk with seqno 20"}}`)
 		}
 	})
-	waited := 0
-	r.OnWait = func(time.Duration) { waited++ }
-	if err := r.EndChunk(t.Context()); err != nil || asked != 2 || waited != 1 || looked == 0 {
-		t.Errorf("%v: asked %d times, waited %d, looked %d", err, asked, waited, looked)
+	for want := range 2 {
+		r.EndChunk(t.Context())
+		if asked != want+1 || (looked > 0) != (want > 0) {
+			t.Errorf("asked %d times, looked %d", asked, looked)
+		}
 	}
 }
 
@@ -151,8 +145,5 @@ func TestAnInterfaceWithoutTheFeature(t *testing.T) {
 			!strings.Contains(err.Error(), "add LedgerChunkRead to its enabled_operator_features") {
 			t.Errorf("%q: %v", body, err)
 		}
-		err = r.EndChunk(t.Context())
-		fixture.Fails(t, err, "add LedgerChunkCreate", body)
-		fixture.Fails(t, err, "only operators reach", body)
 	}
 }

@@ -3,6 +3,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -12,6 +13,7 @@ import (
 	"io"
 	"slices"
 
+	"concordat/ledger"
 	"concordat/ledger/audit"
 )
 
@@ -34,6 +36,8 @@ type backupManifest struct {
 	// ChunkBytes is the size of all chunks up to Point, 0 if an earlier release copied some.
 	ChunkBytes int64 `json:"chunk_bytes,omitempty"`
 	snapshotState
+	// Tail is where the tail ended. Earlier releases ignore it, and their runs drop it.
+	Tail tailMark `json:"tail,omitzero"`
 	// Checksum finds accidents, not forgeries. Earlier releases write none.
 	Checksum string `json:"checksum,omitempty"`
 }
@@ -65,6 +69,15 @@ func loadManifest(ctx context.Context, from Store) (*backupManifest, error) {
 		return &backupManifest{}, err
 	}
 	return parseManifest(b)
+}
+
+// ClaimedEnd returns how far a backup reaches by its backup.json, which is not verified.
+func ClaimedEnd(ctx context.Context, from Store) (ledger.TxID, error) {
+	m, err := loadManifest(ctx, from)
+	if m.Point == nil {
+		return ledger.TxID{}, cmp.Or(err, fmt.Errorf("%s %w", manifestName, ErrNotFound))
+	}
+	return cmp.Or(m.Tail.lastID(), m.Point.Last), nil
 }
 
 var errLaterFormat = errors.New(manifestName + " has a later format: use the release that wrote it")
@@ -114,9 +127,9 @@ func (m *backupManifest) save(ctx context.Context, to Store) error {
 // loadOrRebuildManifest returns where a run goes on. A lost or damaged backup.json is made again
 // from the stored files, since nodes with an archive no longer have the ledger's beginning.
 func (j *Job) loadOrRebuildManifest(ctx context.Context) (*backupManifest, error) {
-	m, err := loadManifest(ctx, j.To)
-	if err != nil && !errors.Is(err, ErrRefused) {
-		return nil, err
+	m, manifestErr := loadManifest(ctx, j.To)
+	if manifestErr != nil && !errors.Is(manifestErr, ErrRefused) {
+		return nil, manifestErr
 	}
 	known, err := loadDamage(ctx, j.To)
 	if err != nil {
@@ -125,14 +138,16 @@ func (j *Job) loadOrRebuildManifest(ctx context.Context) (*backupManifest, error
 	if m.Point != nil && !slices.ContainsFunc(known, isOfFile(manifestName)) {
 		return m, nil
 	}
+	if list, err := listChunks(ctx, j.To); err != nil || len(list) == 0 && manifestErr == nil &&
+		m.Point == nil {
+		return m, err // the first run, or one before the first chunk
+	}
 	check := &Check{
 		From: j.To, Staging: j.Staging, ServiceCert: j.ServiceCert,
 		NodeSignatures: j.NodeSignatures, Sources: []Source{j.From},
 	}
 	c, err := check.scanAndRepair(ctx)
 	switch {
-	case errors.Is(err, ErrNotFound) && c == nil:
-		return m, nil // the first run
 	case errors.Is(err, ErrRefused) && c != nil && c.isChainedToEnd():
 		return c.deriveManifest(), nil // the run may yet get to the service, and checks that
 	case err != nil:
@@ -145,7 +160,7 @@ func (j *Job) loadOrRebuildManifest(ctx context.Context) (*backupManifest, error
 		return nil, err
 	}
 	return m, saveDamage(ctx, j.To, slices.DeleteFunc(c.verdict.Damage, func(d Damage) bool {
-		return d.File == manifestName || d.File == certName
+		return d.File == manifestName || d.File == certName || d.File == tailName
 	}))
 }
 
@@ -154,6 +169,10 @@ func (c *checkRun) deriveManifest() *backupManifest {
 	m := &backupManifest{Point: c.chained, Models: c.verdict.Models}
 	for _, s := range c.chunks {
 		m.Services = appendService(m.Services, s.service)
+		if !s.Committed {
+			m.Tail = tailMark{s.lastID.String(), s.root.Hex()}
+			break
+		}
 		m.ChunkBytes += s.size
 		m.addEvidence(s.evidence)
 	}

@@ -9,8 +9,8 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
-	"time"
 
 	"concordat/ledger"
 	"concordat/ledger/sealed"
@@ -22,8 +22,12 @@ import (
 // service. Its files are audited all the same.
 type Remote struct {
 	Client *client.Client
-	// OnWait, unless nil, is called with the time until the node can end another chunk.
-	OnWait func(time.Duration)
+
+	// primary is the client's primary, if it answered when it was first needed.
+	primary struct {
+		sync.Once
+		node *Remote
+	}
 
 	// For Entries.
 	filesOnly atomic.Bool                // the node has only the routes of CCF

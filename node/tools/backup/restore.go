@@ -2,14 +2,17 @@ package backup
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"concordat/ledger"
 	"concordat/ledger/base/atomicfile"
 	"concordat/ledger/chunk"
 )
@@ -32,8 +35,15 @@ func (c *Check) Restore(ctx context.Context, to string) (*Verdict, error) {
 	d := &restoreDir{Dir: Dir(to)}
 	defer os.RemoveAll(d.objectPath(Incoming))
 	run, err := c.scan(ctx, func(name, file string) error { return d.hold(ctx, name, file) })
+	var outgrown []string
+	if err == nil {
+		outgrown, err = d.findOutgrown(ctx)
+	}
 	if err == nil {
 		err = d.publish(run)
+	}
+	for i := 0; i < len(outgrown) && err == nil; i++ {
+		err = os.Remove(outgrown[i])
 	}
 	if err == nil {
 		err = run.checkAtLeast()
@@ -54,13 +64,69 @@ type restoreDir struct {
 	held []string
 }
 
-// hold takes a file. One that an earlier restore wrote is only compared.
+// hold takes a file. One that an earlier restore wrote is only compared, unless it is of the tail.
 func (d *restoreDir) hold(ctx context.Context, name, file string) error {
-	if _, err := os.Lstat(d.objectPath(name)); err == nil {
+	if _, err := os.Lstat(d.objectPath(name)); err == nil && !isOpenFile(path.Base(name)) {
 		return d.Put(ctx, name, file)
 	}
 	d.held = append(d.held, name)
 	return d.Overwrite(ctx, Incoming+"/"+name, file)
+}
+
+// isOpenFile reports whether a name is that of a ledger file without an end, as those of a tail.
+func isOpenFile(name string) bool {
+	n, ok := chunk.ParseName(name)
+	return ok && n == chunk.Name{First: n.First}
+}
+
+// findOutgrown returns the files of an earlier tail whose place a chunk takes. It refuses a file
+// without an end that has anything but the beginning of a new file: it may be a node's.
+func (d *restoreDir) findOutgrown(ctx context.Context) (paths []string, err error) {
+	existing, err := d.List(ctx, ledgerFolder)
+	if err != nil {
+		return nil, err
+	}
+	newFiles := map[ledger.Seqno]string{} // by their first seqno
+	for _, o := range existing {
+		if n, ok := parseCommittedName(o.Name); ok { // a restore was interrupted
+			newFiles[n.First] = d.objectPath(ledgerFolder + "/" + o.Name)
+		}
+	}
+	for _, name := range d.held {
+		if n, ok := chunk.ParseName(path.Base(name)); ok {
+			newFiles[n.First] = d.objectPath(Incoming + "/" + name)
+		}
+	}
+	for _, o := range existing {
+		if !isOpenFile(o.Name) {
+			continue
+		}
+		n, _ := chunk.ParseName(o.Name)
+		old := d.objectPath(ledgerFolder + "/" + o.Name)
+		if !hasSameEntries(old, newFiles[n.First], o.Size) {
+			return nil, foreignFileError(d.objectPath(ledgerFolder), o.Name)
+		}
+		if filepath.Base(newFiles[n.First]) != o.Name {
+			paths = append(paths, old)
+		}
+	}
+	return paths, nil
+}
+
+// hasSameEntries reports whether two ledger files are the same from their headers up to an offset.
+func hasSameEntries(a, b string, end int64) bool {
+	var sums [2][sha256.Size]byte
+	for i, name := range []string{a, b} {
+		file, err := os.Open(name)
+		if err != nil {
+			return false
+		}
+		sums[i], _, err = hashReader(io.NewSectionReader(file, chunkHeaderSize, end-chunkHeaderSize))
+		if errors.Join(err, file.Close()) != nil {
+			return false
+		}
+	}
+	return sums[0] == sums[1]
 }
 
 // publish moves the proven files into their places. Chunks that a recovery cannot reach would keep
@@ -127,12 +193,19 @@ func checkRestoreTarget(ctx context.Context, from Store, to string) error {
 		if err != nil {
 			return err
 		}
+		m, _ := loadManifest(ctx, from) // the scan reports a bad one
+		list = append(list, Object{Name: m.Waiting})
 		for _, o := range existing {
 			name := strings.TrimSuffix(o.Name, ignoredSuffix)
-			if !slices.ContainsFunc(list, func(x Object) bool { return x.Name == name }) {
-				return fmt.Errorf("%s holds %s, which is not of this backup: restore into an empty folder", filepath.Join(to, folder), o.Name)
+			if !isOpenFile(name) && !slices.ContainsFunc(list, func(x Object) bool { return x.Name == name }) {
+				return foreignFileError(filepath.Join(to, folder), o.Name)
 			}
 		}
 	}
 	return nil
+}
+
+func foreignFileError(dir, name string) error {
+	return fmt.Errorf("%s holds %s, which is not of this backup: restore into an empty folder", dir,
+		name)
 }

@@ -30,13 +30,14 @@ type checkRun struct {
 	storedCert string
 	versions   map[string]string // by name
 	chunkNames []chunk.Name
+	tailFile   string // a copy of the tail on this machine
 
 	// services may have signed files; the newest is last. trusted are known to be the caller's.
 	services []string
 	trusted  serviceSet
 
-	chunks  []*auditedChunk
-	chained *audit.Point // up to here the ledger was audited from its beginning
+	chunks  []*auditedChunk // the last one may be the tail
+	chained *audit.Point    // up to here the chunks were audited from their beginning
 	// ownerErr is why the end of the newest audited chunk does not itself show whose it is.
 	ownerErr  error
 	snapshots []snapshot.Name  // those that the ledger proves
@@ -49,11 +50,17 @@ type checkRun struct {
 // scan is returned too.
 func (c *Check) scan(ctx context.Context, keepFile func(name, file string) error) (*checkRun,
 	error) {
+	tailFile, remove, err := stagingPath(c.Staging, tailName)
+	if err != nil {
+		return nil, err
+	}
+	defer remove()
 	run := &checkRun{
 		Check: c, keepFile: keepFile, trusted: serviceSet{}, faults: map[string]error{},
+		tailFile: tailFile,
 	}
 	for _, step := range []func(context.Context) error{
-		run.loadMetadata, run.verifyChunks, run.verifySnapshots, run.verifyModels,
+		run.loadMetadata, run.verifyChunks, run.verifyWaiting, run.verifySnapshots, run.verifyModels,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, err
@@ -78,16 +85,24 @@ func (c *checkRun) loadMetadata(ctx context.Context) (err error) {
 	if err := c.noteReadFault(ctx, certName, certErr); err != nil {
 		return err
 	}
+	tailErr := fetchTail(ctx, c.From, c.tailFile)
+	if tailErr != nil && !errors.As(tailErr, &readError{}) {
+		return tailErr
+	}
+	if err := c.noteReadFault(ctx, tailName, tailErr); err != nil {
+		return err
+	}
 	if c.versions, err = listVersions(ctx, c.From); err != nil {
 		return err
 	}
 	c.manifest, c.storedCert = m, string(cert)
 	c.chunkNames = parseChunkNames(maps.Keys(c.versions))
 	if m.Point == nil && manifestErr == nil {
-		if len(c.chunkNames) == 0 {
+		if len(c.chunkNames) > 0 {
+			c.faults[manifestName] = errMissing
+		} else if fileSize(c.tailFile) == 0 {
 			return fmt.Errorf("there is no backup here: %s %w", manifestName, ErrNotFound)
 		}
-		c.faults[manifestName] = errMissing
 	}
 	c.services = append([]string{c.storedCert}, m.Services...)
 	for _, cert := range keys.SplitCertsPEM(c.ServiceCert) {
@@ -193,6 +208,36 @@ func (c *checkRun) linkAndVerify(name, file string, verify func(file string) err
 	return true
 }
 
+// verifyWaiting takes the snapshot that is stored aside, if the tail proves it. A bad one is no
+// damage: a run may have replaced it meanwhile, and a later run verifies it before it counts on it.
+func (c *checkRun) verifyWaiting(ctx context.Context) error {
+	n, _ := snapshot.ParseName(c.manifest.Waiting)
+	name := snapshotFolder + "/" + n.String()
+	if proof := findProven(c.chunks, n.Evidence); proof == nil || !proof.hasEvidenceOf(n) ||
+		c.versions[name] != "" {
+		return nil
+	}
+	file, remove, err := stagingPath(c.Staging, name)
+	if err != nil {
+		return err
+	}
+	defer remove()
+	if err = copyObject(ctx, c.From, waitingName, file); err == nil {
+		err = c.verifySnapshot(file)
+	}
+	if err != nil {
+		c.verdict.Warnings = append(c.verdict.Warnings, fmt.Sprintf(
+			"%s is left out, and a recovery begins earlier: %v", waitingName, err))
+		return ctx.Err()
+	}
+	c.snapshots = append(c.snapshots, n)
+	c.verdict.Bytes += fileSize(file)
+	if c.keepFile == nil {
+		return nil
+	}
+	return c.keepFile(name, file)
+}
+
 // verifySnapshots checks the snapshots, newest first: each may prove an earlier service.
 func (c *checkRun) verifySnapshots(ctx context.Context) error {
 	if newest := snapshotFolder + "/" + c.manifest.Snapshot; c.manifest.Snapshot != "" &&
@@ -250,7 +295,9 @@ func (c *checkRun) completeVerdict() {
 			continue
 		}
 		v.Last, v.Root, v.Entries = s.lastID, s.root, s.Last
-		v.Chunks++
+		if s.Committed {
+			v.Chunks++
+		}
 	}
 	for _, n := range slices.Backward(c.snapshots) {
 		v.Snapshots = append(v.Snapshots, n.String())
@@ -280,6 +327,8 @@ func (c *checkRun) completeVerdict() {
 func (c *checkRun) costOf(name string) string {
 	n, _ := chunk.ParseName(path.Base(name))
 	switch folder := path.Dir(name); {
+	case name == tailName:
+		return tailCost
 	case folder == ".":
 		return metadataCost
 	case errors.Is(c.faults[name], errStray):

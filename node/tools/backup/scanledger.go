@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -15,7 +16,16 @@ import (
 )
 
 // end returns the last seqno that the backup should have.
-func (c *checkRun) end() (last ledger.Seqno) {
+func (c *checkRun) end() ledger.Seqno {
+	last := max(c.chunksEnd(), c.manifest.Tail.lastID().Seqno)
+	if n := len(c.chunks); n > 0 {
+		last = max(last, c.chunks[n-1].Last)
+	}
+	return last
+}
+
+// chunksEnd returns the last seqno that its chunks should have.
+func (c *checkRun) chunksEnd() (last ledger.Seqno) {
 	if p := c.manifest.Point; p != nil {
 		last = p.Last.Seqno
 	}
@@ -25,12 +35,12 @@ func (c *checkRun) end() (last ledger.Seqno) {
 	return last
 }
 
-// isChainedToEnd reports whether one audit went through the whole ledger.
+// isChainedToEnd reports whether one audit went through all chunks.
 func (c *checkRun) isChainedToEnd() bool {
-	return c.chained != nil && c.chained.Last.Seqno == c.end()
+	return c.chained != nil && c.chained.Last.Seqno == c.chunksEnd()
 }
 
-// verifyChunks audits the chunks, and finds those that are missing.
+// verifyChunks audits the chunks and the tail, and finds those that are missing.
 func (c *checkRun) verifyChunks(ctx context.Context) error {
 	for _, n := range c.chunkNames {
 		if _, err := c.processFile(ctx, ledgerFolder+"/"+n.String(), c.verifyChunk); err != nil {
@@ -46,11 +56,64 @@ func (c *checkRun) verifyChunks(ctx context.Context) error {
 	if len(c.chunks) > 0 && c.chunks[0].startsLedger {
 		first = c.chunks[0].First
 	}
-	for _, gap := range findGaps(c.chunkNames, first, c.end()) {
+	for _, gap := range findGaps(c.chunkNames, first, c.chunksEnd()) {
 		c.faults[ledgerFolder+"/"+gap.String()] = errMissing
+	}
+	if c.faults[tailName] == nil {
+		err := c.verifyTail()
+		if errors.Is(err, ErrRefused) {
+			c.faults[tailName] = err
+		} else if err != nil {
+			return fmt.Errorf("%s: %w", tailName, err)
+		}
 	}
 	proveChunks(c.chunks, c.trusted)
 	return nil
+}
+
+// verifyTail audits what the tail has after the chunks, and adds it to the list.
+func (c *checkRun) verifyTail() error {
+	dir := c.tailFile + ".files"
+	s, at, err := c.auditStoredTail(dir)
+	mark := c.manifest.Tail
+	switch {
+	case err != nil:
+		return err
+	case s == nil && mark.lastID().Seqno > c.chunksEnd():
+		return errMissing
+	case s == nil:
+		return nil
+	case s.Last < mark.lastID().Seqno && s.lastID.View <= mark.lastID().View:
+		return fmt.Errorf("%w: it ends at %s, and reached %s", ErrRefused, s.lastID, mark.Last)
+	case c.trustAnchor().verifyPoint(at) != nil && !c.trusted.signed(s):
+		return fmt.Errorf("%w: %w", ErrRefused, errUnproven)
+	}
+	if err := mark.checkTail(s); err != nil {
+		return err
+	}
+	c.chunks, c.services = append(c.chunks, s), append(c.services, s.service)
+	c.trusted[s.serviceKey], c.ownerErr = s.service, nil
+	c.verdict.Bytes += fileSize(c.tailFile)
+	files, err := os.ReadDir(dir)
+	for i := 0; i < len(files) && err == nil && c.keepFile != nil; i++ {
+		name := files[i].Name()
+		err = c.keepFile(ledgerFolder+"/"+name, filepath.Join(dir, name))
+	}
+	return err
+}
+
+// auditStoredTail audits the tail as the continuation of all chunks, or alone if some are damaged.
+// It returns nil if the chunks have all of it.
+func (c *checkRun) auditStoredTail(dir string) (*auditedChunk, *audit.Point, error) {
+	end := c.chunksEnd()
+	if end == 0 || c.isChainedToEnd() {
+		return auditTail(c.tailFile, dir, c.chained, c.AtLeast.Seqno)
+	}
+	first, err := unpackTail(c.tailFile, end, dir)
+	if err != nil || first == "" {
+		return nil, nil, err
+	}
+	return c.auditAlone(first)
 }
 
 // verifyChunk audits the next chunk, and adds it to the list.

@@ -3,7 +3,7 @@
 // A snapshot ends a chunk, so its evidence is in the next one, which often grows until the next
 // snapshot. Nodes name only their newest snapshot. So a run takes the names of older ones from the
 // evidence in its chunks. If the nodes keep no older one, it stores the newest aside, for the run
-// that gets its evidence.
+// that gets its evidence in a chunk. Until then a restore takes it from there, if the tail proves it.
 
 package backup
 
@@ -94,12 +94,25 @@ func (r *jobRun) copySnapshots(ctx context.Context) (err error) {
 	if n := r.snapshots.newestProven(); n.Seqno > r.result.Newest.Seqno {
 		r.result.Missed = n.String()
 	}
+	if n, _ := snapshot.ParseName(r.snapshots.Waiting); r.tail != nil && r.tail.hasEvidenceOf(n) {
+		if r.snapshots.Waiting != before.Waiting {
+			r.result.Snapshot = n.String()
+		}
+		r.result.Newest, r.result.Waiting, r.result.Missed = n, "", ""
+	}
 	r.From.ReportSnapshot(ctx, r.result.Newest.Seqno)
 	if now := &r.snapshots; now.Snapshot == before.Snapshot && now.Waiting == before.Waiting &&
 		slices.Equal(now.Evidence, before.Evidence) {
 		return err
 	}
 	return errors.Join(err, r.saveManifest(context.WithoutCancel(ctx)))
+}
+
+// hasEvidenceOf reports whether the entries prove a snapshot of that name.
+func (s *auditedChunk) hasEvidenceOf(n snapshot.Name) bool {
+	return slices.ContainsFunc(s.evidence, func(e snapshot.ExpectedEvidence) bool {
+		return e.Version == n.Seqno && e.At == n.Evidence
+	})
 }
 
 // findEarlierEvidence reads stored chunks, newest first, until one has evidence of a snapshot.

@@ -34,6 +34,7 @@ type testLedger struct {
 	leaves                []ledger.Digest // after the last signature
 	from                  ledger.Seqno
 	files                 *chunk.Writer
+	keepsOpen             bool   // signatures end no chunk
 	dir                   string // with the folders ledger and snapshots
 }
 
@@ -129,7 +130,11 @@ func (w *testLedger) sign(service bool) {
 			string(receipt.MarshalCOSERow(signed))))
 	}
 	w.leaves = nil
-	w.add(ledger.FlagChunkAfter, ledger.Digest{}, maps...)
+	flags := ledger.FlagChunkAfter
+	if w.keepsOpen {
+		flags = 0
+	}
+	w.add(flags, ledger.Digest{}, maps...)
 	w.peaks, w.from = before, id.Seqno
 	fixture.Check(w, w.files.Commit(id.Seqno))
 }

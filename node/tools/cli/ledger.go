@@ -22,6 +22,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/client/credential"
 	"concordat/node/tools/cli/attest"
+	"concordat/node/tools/cli/backup"
 	"concordat/node/tools/cli/cmdutil"
 )
 
@@ -69,6 +70,7 @@ func (a *app) ledgerShowCmd() *cobra.Command {
 			"  concordat ledger show ledger --governance --replay --service-cert service_cert.pem\n  concordat ledger show ledger --nodes --allow virtual",
 		Args: atLeastOne("the ledger's directories"),
 		RunE: func(c *cobra.Command, args []string) error {
+			backup.WarnOfTail(a.App, args)
 			if f.nodes {
 				return attest.VerifyLedgerNodes(a.App, &f.policy, args)
 			}

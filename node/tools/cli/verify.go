@@ -14,6 +14,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/receipt"
 	"concordat/node/client/credential"
+	"concordat/node/tools/cli/backup"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/receiptfile"
 )
@@ -44,6 +45,7 @@ func (a *app) ledgerVerifyCmd() *cobra.Command {
 			"  concordat ledger verify ledger --recovery-key member0_enc_privk.pem --recovery-key member1_enc_privk.pem",
 		Args: atLeastOne("the ledger's directories"),
 		RunE: func(c *cobra.Command, args []string) error {
+			backup.WarnOfTail(a.App, args)
 			return a.verifyLedger(f, cmdutil.CredentialReader(c), args)
 		},
 	}

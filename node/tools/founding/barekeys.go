@@ -1,4 +1,4 @@
-// barekeys.go makes a folder from the three private keys of an organisation.
+// barekeys.go makes a folder from the private keys of an organisation.
 
 package founding
 
@@ -22,16 +22,22 @@ type BareKeys struct {
 	folder           *Folder
 	member, operator *keys.PrivateKey
 	recovery         *keys.EncryptionKey
+	// existing is the member's key if that is elsewhere. Then member is nil.
+	existing *ExistingKey
 }
 
-// ReadBareKeys reads the three keys.
-func ReadBareKeys(dir string, store profile.Store, files credential.Reader) (*BareKeys, error) {
+// ReadBareKeys reads the three keys, or two of them beside an existing key of the member.
+func ReadBareKeys(dir string, store profile.Store, files credential.Reader,
+	existing *ExistingKey) (*BareKeys, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, err
 	}
-	k := &BareKeys{folder: &Folder{dir: dir, store: store}}
+	k := &BareKeys{folder: &Folder{dir: dir, store: store}, existing: existing}
 	for _, name := range []string{memberKeyFile, recoveryKeyFile, operatorKeyFile} {
+		if name == memberKeyFile && existing != nil {
+			continue
+		}
 		text, err := files.ReadKey(k.folder.path(name))
 		switch {
 		case err != nil:
@@ -43,14 +49,19 @@ func ReadBareKeys(dir string, store profile.Store, files credential.Reader) (*Ba
 			k.recovery, err = keys.ParseEncryptionKeyPEM(text)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w: run this in your copy of the folder of `concordat init member`, or in one with its three _privk.pem files", name, err)
+			return nil, fmt.Errorf("%s: %w: run this in your copy of the folder of `concordat init member`, or in one with its _privk.pem files, and name a member's key in a vault with --signer", name, err)
 		}
 	}
 	return k, nil
 }
 
 // MemberKeyID returns the id of the member's key.
-func (k *BareKeys) MemberKeyID() string { return k.member.ID() }
+func (k *BareKeys) MemberKeyID() string {
+	if k.existing != nil {
+		return keyID(k.existing.Member.Cert)
+	}
+	return k.member.ID()
+}
 
 // MemberKeyID returns the id of the member's key.
 func (id Identity) MemberKeyID() string { return keyID([]byte(id.MemberCert)) }
@@ -64,32 +75,48 @@ func (k *BareKeys) Rebuild(ctx context.Context, p *Present) (*Folder, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, err := k.member.PEM()
-	if err != nil {
-		return nil, err
-	}
-	member, err := client.NewMember([]byte(id.MemberCert), key)
+	key, err := k.memberKey(id)
 	if err != nil {
 		return nil, err
 	}
 	f := k.folder
-	if f.Card, err = signCard(ctx, id, member); err != nil {
+	if f.Card, err = signCard(ctx, id, key.Member); err != nil {
 		return nil, err
 	}
-	if err := f.createFiles([]file{
-		{name: memberCertFile, content: []byte(id.MemberCert)},
-		{name: operatorCertFile, content: []byte(id.OperatorCert)},
-	}); err != nil {
+	files := []file{{name: operatorCertFile, content: []byte(id.OperatorCert)}}
+	// A vault may give out the same certificate in another form.
+	if have, _ := readFile(f.path(memberCertFile)); string(firstCert(string(have))) != id.MemberCert {
+		files = append(files, file{name: memberCertFile, content: []byte(id.MemberCert)})
+	}
+	if err := f.createFiles(files); err != nil {
 		return nil, fmt.Errorf("%w than your keys and the ledger have: remove it", err)
 	}
 	if err := f.replaceFile(CardFile(id.Name), f.Card.Marshal()); err != nil {
 		return nil, err
 	}
 	f.Profile = &profile.Profile{
-		Name: id.Name, MemberCert: f.path(memberCertFile), MemberKey: f.path(memberKeyFile),
-		RecoveryKey: f.path(recoveryKeyFile), Memory: f.path(followerDir),
+		Name: id.Name, MemberCert: memberCertFile, MemberKey: key.File, Signer: key.Signer,
+		RecoveryKey: recoveryKeyFile, Memory: followerDir,
+	}
+	if err := f.Profile.Resolve(f.dir); err != nil {
+		return nil, err
 	}
 	return f, f.saveProfile()
+}
+
+// memberKey returns the key with the certificate that the ledger has for it.
+func (k *BareKeys) memberKey(id Identity) (*ExistingKey, error) {
+	if k.existing != nil && k.existing.Member.ID != id.MemberID() {
+		return nil, refusal("the ledger has another certificate for your member's key: name that one with --member-cert")
+	} else if k.existing != nil {
+		return k.existing, nil
+	}
+	key, err := k.member.PEM()
+	if err != nil {
+		return nil, err
+	}
+	member, err := client.NewMember([]byte(id.MemberCert), key)
+	return &ExistingKey{Member: member, File: memberKeyFile}, err
 }
 
 // ErrNoMember means that a ledger's present members do not include an organisation.
@@ -104,7 +131,7 @@ func (k *BareKeys) FindIdentity(p *Present) (Identity, error) {
 	for i := range p.Organisations {
 		o := &p.Organisations[i]
 		cert := firstCert(p.memberCerts[o.MemberID])
-		if keyID(cert) != k.member.ID() {
+		if keyID(cert) != k.MemberKeyID() {
 			continue
 		}
 		if o.RecoveryKey != "" && !isSameRecoveryKey(o.RecoveryKey, string(recovery)) {

@@ -7,6 +7,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
+	"concordat/ledger/receipt"
 )
 
 var errUncertified = errors.New("the given authority has not certified its service")
@@ -19,8 +20,8 @@ func (o *Options) namedService(state *kv.Store) (*x509.Certificate, error) {
 	}
 	tx := state.Begin()
 	defer tx.Release()
-	row, _, _ := tables.Authority.Get(tx) // a row that cannot be read certifies nothing
-	if cert := keys.CertifiedService([]byte(row.ServiceCert), o.Service); cert != nil {
+	row, _ := tx.Map(tables.AuthorityTable).Get(tables.Z8) // a missing row certifies nothing
+	if cert := keys.CertifiedService([]byte(receipt.AuthorityEndorsement(row)), o.Service); cert != nil {
 		return cert, nil
 	}
 	return nil, errUncertified

@@ -18,6 +18,7 @@ import (
 	"concordat/node/recovery/lineage"
 	"concordat/node/recovery/public"
 	"concordat/node/snapshots"
+	"concordat/node/tools/backup"
 )
 
 // Copy describes one copy of the ledger.
@@ -33,6 +34,11 @@ type Copy struct {
 	// Damage is the first fault of a usable copy. It is before the snapshot at which a recovery
 	// begins. File and Offset name its position.
 	Damage string `json:"damage,omitempty"`
+
+	// HasTail is true for a backup whose newest entries are not in Ledger. TailFault says why those
+	// cannot be read.
+	HasTail   bool   `json:"has_tail,omitempty"`
+	TailFault string `json:"tail_fault,omitempty"`
 
 	Files int          `json:"files"`
 	Bytes int64        `json:"bytes"`
@@ -76,18 +82,16 @@ type Copy struct {
 	Services  lineage.Lineage   `json:"-"`
 	Leftovers lineage.Leftovers `json:"-"`
 
+	// dirs are the folders of files, as for chunk.OpenDir.
+	dirs  []string
 	files *chunk.Dir
 	// goodTo is the last signature before the first fault.
 	goodTo ledger.Seqno
 }
 
-func surveyCopy(ctx context.Context, dir string, o *Options) (*Copy, error) {
-	c := &Copy{Dir: dir, Relation: Unknown, Snapshots: []*Snapshot{}}
-	var err error
-	if c.Ledger, err = findLedgerDir(dir); err != nil {
-		return nil, err
-	}
-	if err := c.listFiles(o.Archives); err != nil {
+func surveyCopy(ctx context.Context, dir string, o *Options, scratch *scratchDir) (*Copy, error) {
+	c, err := openCopy(ctx, dir, o.Archives, scratch)
+	if err != nil {
 		return nil, err
 	}
 	steps := []func(context.Context, *Options) error{c.dryRunRecovery, c.findSnapshots}
@@ -127,7 +131,7 @@ func (c *Copy) skipDamage(ctx context.Context, o *Options) error {
 // traceServices finds the services in the files of a copy, as a node that recovers it does.
 func (c *Copy) traceServices(ctx context.Context) error {
 	c.Services = lineage.ReadLedger(c.files)
-	left, err := lineage.ScanLeftovers(ctx, c.Ledger, c.files)
+	left, err := lineage.ScanLeftovers(ctx, c.dirs[0], c.files)
 	c.Leftovers = *left
 	if s := c.Service; s != nil && (c.Usable || s.Recoveries >= c.Services.Newest().Generation) {
 		c.Leftovers.Add(c.Services.Newest(), c.Ledger)
@@ -139,6 +143,9 @@ func (c *Copy) traceServices(ctx context.Context) error {
 // findLedgerDir returns the folder with the chunks: dir itself, or its subfolder "ledger", as in a
 // node's folder. If there are no chunks, a folder with a snapshot is enough.
 func findLedgerDir(dir string) (string, error) {
+	if backup.IsBackupDir(dir) {
+		return filepath.Join(dir, "ledger"), nil
+	}
 	for _, d := range []string{dir, filepath.Join(dir, "ledger")} {
 		names, err := os.ReadDir(d)
 		if err != nil && (d == dir || !errors.Is(err, os.ErrNotExist)) {
@@ -158,8 +165,8 @@ func findLedgerDir(dir string) (string, error) {
 }
 
 // listFiles reads the names and sizes of the files.
-func (c *Copy) listFiles(archives []string) (err error) {
-	if c.files, err = chunk.OpenDir(append([]string{c.Ledger}, archives...)...); err != nil {
+func (c *Copy) listFiles() (err error) {
+	if c.files, err = chunk.OpenDir(c.dirs...); err != nil {
 		return err
 	}
 	for _, i := range c.files.Chunks() {
@@ -170,7 +177,7 @@ func (c *Copy) listFiles(archives []string) (err error) {
 		}
 	}
 	c.First, c.Last, c.SnapshotOnly = c.files.First(), c.files.Last(), c.files.Empty()
-	names, err := os.ReadDir(c.Ledger)
+	names, err := os.ReadDir(c.dirs[0])
 	for _, e := range names {
 		if n, ok := chunk.ParseName(e.Name()); ok && n.Recovery && !n.Ignored {
 			c.Unfinished = append(c.Unfinished, e.Name())
@@ -184,7 +191,7 @@ func (c *Copy) dryRunRecovery(ctx context.Context, o *Options) error {
 	state := kv.NewMemory()
 	defer state.Close()
 	conf := public.Config{
-		Dir: c.Ledger, Archives: o.Archives, State: filteredState{state, c}, Service: o.Service,
+		Dir: c.dirs[0], Archives: c.dirs[1:], State: filteredState{state, c}, Service: o.Service,
 		Log: o.Log, Now: o.Now,
 		ServiceCert: func() string { return readServiceCert(state) },
 		Verifier:    signatureVerifier{state, o, c},
@@ -255,6 +262,11 @@ func (c *Copy) setFailureReason(err error) {
 	c.Reason = strings.TrimPrefix(err.Error(), public.ErrUnusable.Error()+": ")
 	if at, ok := errors.AsType[*chunk.Error](err); ok {
 		c.File, c.Offset = at.File, at.Offset
+	}
+	if c.HasTail && filepath.Dir(c.File) == c.dirs[0] {
+		c.Reason = strings.ReplaceAll(c.Reason, c.dirs[0], c.tailPath()) +
+			"; `concordat backup restore` writes a folder with all that is left"
+		c.File = c.tailPath()
 	}
 }
 

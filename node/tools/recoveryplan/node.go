@@ -17,6 +17,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/chunk"
 	"concordat/node/client"
+	"concordat/node/tools/backup"
 	"concordat/node/tools/nodeproc"
 )
 
@@ -38,7 +39,7 @@ type nodeProcess struct {
 
 // runPublicRecovery starts a node with the copy, and waits until a new service goes on after it.
 func (r *rehearsalRun) runPublicRecovery(ctx context.Context) (string, bool, error) {
-	if err := r.prepareNodeDir(); err != nil {
+	if err := r.prepareNodeDir(ctx); err != nil {
 		return "", false, err
 	}
 	n, err := startNode(r.Binary, r.Sandbox)
@@ -62,21 +63,20 @@ func (r *rehearsalRun) runPublicRecovery(ctx context.Context) (string, bool, err
 }
 
 // prepareNodeDir writes the node's configuration, and copies the files that the node will change.
-func (r *rehearsalRun) prepareNodeDir() error {
+func (r *rehearsalRun) prepareNodeDir(ctx context.Context) error {
 	c := r.report.Copy
-	from, err := filepath.Abs(c.Ledger)
+	own := filepath.Join(r.Sandbox, "ledger")
+	err := os.Mkdir(own, 0o700)
+	if err == nil && c.HasTail {
+		_, err = backup.UnpackTail(ctx, backup.Dir(filepath.Dir(c.Ledger)), own)
+	} else if err == nil {
+		err = copyUncommitted(c.Ledger, own)
+	}
 	if err != nil {
 		return err
 	}
-	own := filepath.Join(r.Sandbox, "ledger")
-	if err := os.Mkdir(own, 0o700); err != nil {
-		return err
-	}
-	if err := copyUncommitted(from, own); err != nil {
-		return err
-	}
-	archives := []string{from}
-	for _, dir := range r.Survey.Archives {
+	archives := []string{}
+	for _, dir := range c.committedDirs() {
 		if dir, err = filepath.Abs(dir); err != nil {
 			return err
 		}

@@ -80,10 +80,12 @@ func Survey(ctx context.Context, dirs []string, o Options) (*Plan, error) {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
+	var scratch scratchDir
+	defer scratch.remove()
 	var copies []*Copy
 	seen := map[string]bool{}
 	for _, dir := range dirs {
-		c, err := surveyCopy(ctx, dir, &o)
+		c, err := surveyCopy(ctx, dir, &o, &scratch)
 		if err != nil {
 			return nil, err
 		}
@@ -223,6 +225,9 @@ func (p *Plan) addNote(format string, args ...any) {
 }
 
 func (p *Plan) warnOfCopy(c *Copy) {
+	if c.TailFault != "" && c == p.Best {
+		p.warnUnsafe("%s has lost its newest transactions: %s", c.Dir, c.TailFault)
+	}
 	if d := c.Divergence; d != nil {
 		p.warnOfFork(c, d)
 	}

@@ -192,6 +192,9 @@ func (r *rehearsalRun) surveyFiles(ctx context.Context) (string, bool, error) {
 func listFileStats(dir string) (string, error) {
 	var text strings.Builder
 	err := filepath.WalkDir(dir, func(path string, e os.DirEntry, err error) error {
+		if path == dir && errors.Is(err, os.ErrNotExist) {
+			return nil // a backup before its first chunk
+		}
 		if err != nil || e.IsDir() {
 			return err
 		}

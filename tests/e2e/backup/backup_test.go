@@ -41,12 +41,12 @@ func backUpUnderLoad(t *testing.T, s *drill.Service, n *drill.Node, to backupTar
 	all = meanwhile.expectSuccess(t, meanwhile.Wait())
 	written := s.Written()
 	end := written[len(written)-1].ID
-	s.Pass(n, drill.Action{Name: "trigger_ledger_chunk"}, drill.Action{Name: "trigger_snapshot"})
+	s.Pass(n, drill.Action{Name: "trigger_snapshot"})
 	for limit := time.Now().Add(drill.Timeout); ; time.Sleep(100 * time.Millisecond) {
 		a := to.mustRun(t, "run", s.CertFile(), from...)
 		all.Copied += a.Copied
 		last := fixture.Must(ledger.ParseTxID(a.Last))(t)
-		if last.Seqno >= end.Seqno {
+		if last.Seqno >= end.Seqno && a.Newest >= end.Seqno {
 			all.Last, all.Root = a.Last, a.Root
 			return all
 		}
@@ -119,35 +119,20 @@ func TestServiceIsRecoveredFromBackups(t *testing.T) {
 	restoreAndRecover(t, s, bucket)
 }
 
-// TestABackupWithoutAGap: the node ends its ledger file for the run, without a vote.
+// TestABackupWithoutAGap: one run has all that is committed, from an interface or from folders. An
+// interface with LedgerChunkCreate also leaves it in complete files, for earlier releases.
 func TestABackupWithoutAGap(t *testing.T) {
 	s, n := foundService(t, "LedgerChunkCreate")
-	s.WriteValues(n, 20)
-	written := s.Written()
-	end := written[len(written)-1].ID
-	url := fixture.Must(n.URL())(t)
 	to := backupTarget{name: filepath.Join(t.TempDir(), "backup")}
-	a := to.mustRun(t, "run", s.CertFile(), "--url", url)
-	to.mustRun(t, "verify", s.CertFile(), "--at-least", end.String())
-	if a.Missing == nil || a.Copied == 0 {
-		t.Errorf("%+v after %s", a, end)
-	}
-	from := []string{"--ledger", filepath.Join(n.Dir, "ledger")}
-	for { // chunks are small here: one may end at this moment
-		s.WriteValues(n, 1)
-		a = to.mustRun(t, "run", s.CertFile(), from...)
-		last, err := ledger.ParseTxID(a.Last)
-		if err != nil || a.Missing == nil {
-			t.Fatalf("%+v, %v", a, err)
-		}
-		written = s.Written()
-		if lacks := int(written[len(written)-1].ID.Seqno) - int(last.Seqno); lacks > 0 {
-			if *a.Missing < lacks {
-				t.Errorf("%d transactions are missing, and the run says %d", lacks, *a.Missing)
-			}
-			break
+	url := []string{"--url", fixture.Must(n.URL())(t)}
+	for i, from := range [][]string{url, url, {"--ledger", filepath.Join(n.Dir, "ledger")}} {
+		s.WriteValues(n, 3)
+		written := s.Written()
+		end := written[len(written)-1].ID
+		a := to.mustRun(t, "run", s.CertFile(), from...)
+		to.mustRun(t, "verify", s.CertFile(), "--at-least", end.String())
+		if a.Missing == nil || i == 0 && a.ChunksEnd < end.Seqno {
+			t.Errorf("%+v after %s", a, end)
 		}
 	}
-	to.expectRefusal(t, 5, "--max-missing allows 0", "run", s.CertFile(),
-		append(from, "--max-missing", "0")...)
 }

@@ -59,6 +59,7 @@ type commandOutput struct {
 	Copied    int    `json:"chunks_copied"`
 	Snapshot  string `json:"snapshot_copied"`
 	Newest    uint64 `json:"newest_snapshot"`
+	ChunksEnd uint64 `json:"complete_files_to"`
 	Valid     bool
 	Chunks    int
 	Snapshots []string

@@ -29,11 +29,9 @@ func TestRecoverStartFromABucketAtANewAddress(t *testing.T) {
 	alice.Run("concordat init service alice.card --address " + alice.Address).Exits(0)
 	alice.StartUp()
 	alice.WaitFollowing()
-	last := pass("trigger_ledger_chunk")
-	service.Wait(t, "the backup has "+last, func() bool {
-		alice.Run("concordat backup run " + place)
-		return alice.Run("concordat backup verify "+place+" --at-least "+last).Code == 0
-	})
+	last := pass("set_user --cert member_cert.pem")
+	alice.Run("concordat backup run " + place).Exits(0)
+	alice.Run("concordat backup verify " + place + " --at-least " + last).Exits(0)
 	last = pass("set_user --cert operator_cert.pem")
 	service.Wait(t, "the follower has "+last, func() bool {
 		return alice.Run("concordat follow status --reached "+last).Code == 0
@@ -47,4 +45,51 @@ func TestRecoverStartFromABucketAtANewAddress(t *testing.T) {
 	alice.Run("concordat recover approve").Exits(0).Prints("the service is open")
 	id := fixture.Must(ledger.ParseTxID(last))(t)
 	fixture.Check(t, alice.Client().WaitCommitted(t.Context(), id))
+}
+
+// vaultScript signs with key.pem beside it.
+const vaultScript = `#!/bin/sh
+sed 's/.*"value":"\([^"]*\)".*/\1/' | base64 -d |
+  openssl pkeyutl -sign -inkey "$(dirname "$0")/key.pem" | base64 -w0
+`
+
+// Alice's key is in a vault, and she has kept only her two other keys. Each command that recovers
+// from the older of two backups names the user whom it brings back.
+func TestAVaultMemberRecoversFromAnOlderBackup(t *testing.T) {
+	alice, vault := orgs.New(t, "alice")[0], t.TempDir()
+	alice.Run("concordat keygen --name voter").Exits(0)
+	alice.Run("concordat keygen --name dave").Exits(0)
+	fixture.Check(t, os.Rename(alice.Path("voter_privk.pem"), filepath.Join(vault, "key.pem")))
+	fixture.Check(t, os.Rename(alice.Path("voter_cert.pem"), filepath.Join(vault, "cert.pem")))
+	fixture.Check(t, os.WriteFile(filepath.Join(vault, "sign"), []byte(vaultScript), 0o700))
+	key := " --member-cert " + vault + "/cert.pem --signer " + vault + "/sign"
+	alice.Run("concordat init member alice" + key).Exits(0)
+	alice.Run("concordat login alice").Exits(0)
+	alice.Run("concordat init service alice.card --address " + alice.Address).Exits(0)
+	alice.StartUp()
+	alice.WaitFollowing()
+	alice.Run("concordat gov new set_user --cert dave_cert.pem --vote").Exits(0)
+	alice.Run("concordat backup run ../older").Exits(0)
+	alice.Run("concordat gov new remove_user --user dave_cert.pem --vote").Exits(0)
+	alice.Run("concordat backup run ../newer").Exits(0).Prints("no committed transaction is missing")
+
+	const back = "it brings back user dave"
+	alice.Run("concordat recover plan ../older").Exits(0).Prints(back, "backup restore")
+	alice.Run("concordat recover rehearse ../older").Exits(0).Prints(back, "public recovery, proven")
+	alice.Run("concordat bench /node/version --duration 10ms --connections 1 --user-cert " +
+		vault + "/cert.pem --signer " + vault + "/sign").Exits(0)
+	alice.Node.Kill()
+	alice.LoseHome()
+	for _, e := range fixture.Must(os.ReadDir(alice.Dir))(t) {
+		if e.Name() != "member_enc_privk.pem" && e.Name() != "operator_privk.pem" {
+			fixture.Check(t, os.RemoveAll(alice.Path(e.Name())))
+		}
+	}
+
+	alice.Run("concordat recover start ../older").Fails().PrintsStderr("--signer")
+	alice.Run("concordat recover start ../older --at-least ../newer"+key).Exits(4).
+		PrintsStderr(back, "../newer goes on to", "was committed")
+	alice.Start("concordat recover start ../older" + key).WaitOutput("the public ledger is read")
+	alice.Run("concordat recover approve ../newer" + key).Exits(0).Prints("the service is open").
+		PrintsStderr(back)
 }

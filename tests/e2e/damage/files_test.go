@@ -73,6 +73,7 @@ var kinds = []kind{
 	{"backup-ledger", `backup/ledger/` + completeFile, recovers | lasts | ordered},
 	{"backup-snapshot", `backup/snapshots/` + snapshotFile, recovers | lasts | ordered},
 	{"backup-model", `backup/models/[0-9a-f-]+\.sealed`, recovers | lasts},
+	{"backup-tail", `backup/(ledger\.tail|snapshot\.waiting)`, 0},
 	{"backup-state", `backup/backup\.json`, recovers},
 	{"backup-service-cert", `backup/service_cert\.pem`, recovers},
 }

@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -19,7 +18,6 @@ import (
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/manual"
-	"concordat/tests/service"
 )
 
 // keepOnly empties an organisation's folder, apart from some files.
@@ -29,17 +27,6 @@ func keepOnly(t *testing.T, o *orgs.Org, names ...string) {
 			fixture.Check(t, os.RemoveAll(o.Path(e.Name())))
 		}
 	}
-}
-
-// backUp returns when ../backup has all that is committed now.
-func backUp(t *testing.T, alice, bob *orgs.Org) {
-	id := alice.Run("concordat gov new trigger_ledger_chunk --vote --output id").Exits(0).Out
-	voted := bob.Run("concordat gov vote " + strings.TrimSpace(id) + " --url https://" + alice.Address)
-	last := regexp.MustCompile(`transaction ([\d.]+)`).FindStringSubmatch(voted.Exits(0).Out)[1]
-	service.Wait(t, "the backup has "+last, func() bool {
-		alice.Run("concordat backup run ../backup")
-		return alice.Run("concordat backup verify ../backup --at-least "+last).Code == 0
-	})
 }
 
 // Alice and Bob have kept their three keys, and Carol the folder of `init member`.
@@ -57,7 +44,7 @@ func TestAllDisksAreLost(t *testing.T) {
 	}
 	orgs.RunPage(t, list, founded.Replace(makeKeys.Script, "# alice\n"))
 	orgs.RunPage(t, list, page.Section(t, "## Deploy your app"))
-	backUp(t, alice, bob)
+	alice.Run("concordat backup run ../backup").Exits(0)
 	checkAnchor(t, alice)
 	steps := page.Section(t, "## Survive the loss of all disks").Steps()
 	start, approve := strings.Split(steps[0].Script, "\n")[1], strings.Split(steps[1].Script, "\n")[1]
@@ -108,7 +95,8 @@ func (l editedLedger) Entries(ctx context.Context, from ledger.Seqno, limit int)
 
 // checkAnchor shows that a member's key accepts only the ledger that it has signed.
 func checkAnchor(t *testing.T, o *orgs.Org) {
-	files := &follow.Folder{Dirs: []string{o.Path("../backup/ledger")}}
+	o.Run("concordat backup restore ../backup ../restored").Exits(0)
+	files := &follow.Folder{Dirs: []string{o.Path("../restored/ledger")}, Uncommitted: true}
 	keyOf := func(name string) string {
 		return keys.CertKeyID(fixture.Must(keys.ParseCertPEM(fixture.File(t, o.Path(name))))(t))
 	}

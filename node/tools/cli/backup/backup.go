@@ -13,7 +13,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/governance/certs"
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
@@ -54,15 +53,15 @@ func (a app) runCmd() *cobra.Command {
 	var f runFlags
 	c := &cobra.Command{
 		Use:   "run PLACE",
-		Short: "Copy new chunks and the newest snapshot",
-		Long: "Copies committed chunks, the newest snapshot and models, from the folders of a node (--ledger, --snapshots) or over HTTP from\n" +
-			"a node's interface with the operator features LedgerChunkRead and SnapshotRead (--url). The node may be running. Files\n" +
-			"that the service did not write are not copied, and the exit code is 4. Earlier copies stay. After an interruption, run\n" +
-			"the command again to continue. A model's file is encrypted, and is checked only against the digest in its name.\n\n" +
-			"A backup has only complete ledger files, so it lacks the transactions of the file that still grows. If the interface\n" +
-			"allows it (LedgerChunkCreate), a run with --url has the node complete that file first. The last lines say what the\n" +
-			"backup lacks. If that is more than --max-missing or --max-age allows, the exit code is 5. The very last line\n" +
-			"names the newest snapshot, or says how to get one. While backup verify knows of damage, the exit code is 4.\n\n" + targetHelp,
+		Short: "Copy the ledger up to now, and the newest snapshot",
+		Long: "Copies the ledger up to its newest committed signature, the newest snapshot and models, from the folders of a node (--ledger,\n" +
+			"--snapshots) or over HTTP from a node's interface with the operator features LedgerChunkRead and SnapshotRead (--url). The\n" +
+			"node may be running. Files that the service did not write are not copied, and the exit code is 4. Earlier copies stay. After\n" +
+			"an interruption, run the command again to continue. A model's file is encrypted, and is checked only against the digest in\n" +
+			"its name.\n\n" +
+			"The last lines say what the backup lacks. The exit code is 5 if the run could not copy the present, or cannot tell, as\n" +
+			"when the node knows no primary. With --max-missing or --max-age, it is 5 if the backup lacks more than they allow. The\n" +
+			"very last line names the newest snapshot, or says how to get one. While backup verify knows of damage, the exit code is 4.\n\n" + targetHelp,
 		Example: "  concordat backup run /mnt/backup --ledger ledger --snapshots snapshots --service-cert service_cert.pem\n" +
 			"  concordat backup run s3://backups/banking --s3-endpoint https://s3.example:9000 --url https://127.0.0.1:8000 --max-age 24h",
 		Args: cmdutil.ExactArgs(1, "the location of the backup"),
@@ -105,7 +104,7 @@ func (a app) runBackup(c *cobra.Command, f *runFlags, target string) error {
 		return err
 	}
 	defer os.RemoveAll(staging)
-	from, closeSource, err := a.openSource(f, cert, staging)
+	from, closeSource, err := a.openSource(ctx, f, cert, staging)
 	if err != nil {
 		return cmdutil.WithCopyExitCode(err)
 	}
@@ -118,6 +117,9 @@ func (a app) runBackup(c *cobra.Command, f *runFlags, target string) error {
 		OnProgress:     a.progressPrinter("copied"),
 	}
 	r, err := j.Run(ctx)
+	if r != nil {
+		a.Warn(r.Warnings...)
+	}
 	if err != nil {
 		if r != nil && r.Chunks > 0 {
 			err = fmt.Errorf("%w (%s copied before; the next run continues after them)", err,
@@ -127,7 +129,7 @@ func (a app) runBackup(c *cobra.Command, f *runFlags, target string) error {
 	}
 	now := time.Now()
 	out := &runReport{
-		target, r.Last.String(), r.Root.Hex(), r.Chunks, r.Bytes, r.Snapshot,
+		target, r.Last.String(), r.Root.Hex(), r.ChunksEnd, r.Chunks, r.Bytes, r.Snapshot,
 		r.Waiting, r.Models, r.Newest.Seqno, snapshotWarning(r), newLagView(&r.Lag),
 	}
 	err = a.Print(out, func(w io.Writer) {
@@ -139,8 +141,8 @@ func (a app) runBackup(c *cobra.Command, f *runFlags, target string) error {
 }
 
 // openSource opens the files to copy.
-func (a app) openSource(f *runFlags, cert []byte, staging string) (from backup.Source,
-	closeSource func(), err error) {
+func (a app) openSource(ctx context.Context, f *runFlags, cert []byte,
+	staging string) (from backup.Source, closeSource func(), err error) {
 	if len(f.ledger) > 0 {
 		folders, err := backup.OpenFolders(f.ledger, f.snapshots)
 		if err != nil {
@@ -155,18 +157,16 @@ func (a app) openSource(f *runFlags, cert []byte, staging string) (from backup.S
 	if f.url == "" {
 		return nil, nil, cmdutil.Usagef("say what to copy: --ledger DIR of a node, or --url of one")
 	}
-	c, err := client.New(client.Options{
+	o := client.Options{
 		URL: f.url, ServiceCert: cert, Retry: cmdutil.PrimaryWaitTimeout,
 		RetryBusy: cmdutil.BusyWaitTimeout, Progress: cmdutil.TransferPrinter(a.Err),
-	})
+	}
+	o.URL = backup.PreferCurrent(ctx, o)
+	c, err := client.New(o)
 	if err != nil {
 		return nil, nil, err
 	}
-	onWait := func(d time.Duration) {
-		fmt.Fprintf(a.Err,
-			"the node ended a ledger file for a backup a moment ago: waiting %s until it does so again\n", certs.FormatDuration(d))
-	}
-	return &backup.Remote{Client: c, OnWait: onWait}, c.Close, nil
+	return &backup.Remote{Client: c}, c.Close, nil
 }
 
 // A line of progress is due after progressStep bytes, or on a thin link after progressInterval.
@@ -193,16 +193,17 @@ func (a app) progressPrinter(verb string) func(backup.Progress) {
 
 // runReport is the output of backup run.
 type runReport struct {
-	Place    string       `json:"place"`
-	Last     string       `json:"last"`
-	Root     string       `json:"root"`
-	Chunks   int          `json:"chunks_copied"`
-	Bytes    int64        `json:"bytes_copied"`
-	Snapshot string       `json:"snapshot_copied,omitempty"`
-	Waiting  string       `json:"snapshot_waiting,omitempty"`
-	Models   []string     `json:"models_copied,omitempty"`
-	Newest   ledger.Seqno `json:"newest_snapshot"` // 0: none
-	Warning  string       `json:"snapshot_warning,omitempty"`
+	Place     string       `json:"place"`
+	Last      string       `json:"last"`
+	Root      string       `json:"root"`
+	ChunksEnd ledger.Seqno `json:"complete_files_to"`
+	Chunks    int          `json:"chunks_copied"`
+	Bytes     int64        `json:"bytes_copied"`
+	Snapshot  string       `json:"snapshot_copied,omitempty"`
+	Waiting   string       `json:"snapshot_waiting,omitempty"`
+	Models    []string     `json:"models_copied,omitempty"`
+	Newest    ledger.Seqno `json:"newest_snapshot"` // 0: none
+	Warning   string       `json:"snapshot_warning,omitempty"`
 	lagView
 }
 
@@ -216,7 +217,7 @@ func (r *runReport) writeText(w io.Writer) {
 		fmt.Fprintf(w, "  copied the model %.64s\n", name)
 	}
 	if r.Waiting != "" {
-		fmt.Fprintf(w, "  %s is not copied yet: the backup lacks the chunks up to it\n", r.Waiting)
+		fmt.Fprintf(w, "  %s is not copied yet: the backup ends before its evidence\n", r.Waiting)
 	}
 }
 
@@ -241,8 +242,8 @@ func (a app) verifyCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "verify PLACE",
 		Short: "Read a backup and audit all of it",
-		Long: "Audits every chunk from the first entry on, as ledger verify does, and every snapshot, and compares them with\n" +
-			"backup.json. A backup whose last chunks are missing is refused. Exit code 4 means that the backup was altered or is\n" +
+		Long: "Audits the ledger from the first entry on, as ledger verify does, and every snapshot, and compares them with\n" +
+			"backup.json. A backup whose last files are missing is refused. Exit code 4 means that the backup was altered or is\n" +
 			"incomplete. PLACE may also be the folder of a follower, whose ledger must then reach to the root that it remembers.\n\n" +
 			"It lists each damaged or missing file with its cost, and notes it in the backup's damage.json for backup run and backup\n" +
 			"serve. With --repair-from it replaces such a file by a verified one, and moves the old bytes to the folder damaged.\n" +

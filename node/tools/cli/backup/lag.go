@@ -41,15 +41,15 @@ func (l *lagLimits) validate(c *cobra.Command) error {
 	return nil
 }
 
-// checkLag returns an error if a backup lacks more than it may, or if that is unknown.
+// checkLag returns an error if a backup lacks more than it may, or if that is unknown. Without
+// limits it may lack only what was committed during the run.
 func (l *lagLimits) checkLag(lag *backup.Lag, now time.Time) error {
-	if l.maxMissing < 0 && l.maxAge < 0 {
-		return nil
-	}
 	age, known := lag.Age(now)
 	switch {
 	case lag.TailErr != nil:
 		return cmdutil.Behind(fmt.Errorf("cannot tell what the backup lacks: %w", lag.TailErr))
+	case l.maxMissing < 0 && l.maxAge < 0 && lag.CopyErr != nil:
+		return cmdutil.Behind(fmt.Errorf("the backup lacks the newest transactions, and a recovery from it undoes what members decided in them: %w", lag.CopyErr))
 	case l.maxMissing >= 0 && lag.Missing > ledger.Seqno(l.maxMissing):
 		return cmdutil.Behind(fmt.Errorf("the backup lacks %s, and --max-missing allows %d",
 			escape.Plural(lag.Missing, "committed transaction", "committed transactions"),
@@ -66,10 +66,10 @@ func (l *lagLimits) checkLag(lag *backup.Lag, now time.Time) error {
 
 // lagRemedy returns advice on how to copy the missing transactions.
 func lagRemedy(lag *backup.Lag) string {
-	if lag.EndChunkErr == nil {
-		return ": run it again"
+	if lag.CopyErr == nil {
+		return ": they came during this run, and the next one copies them"
 	}
-	return ". They are in the ledger file that still grows, and can be copied once it is complete: " + lag.EndChunkErr.Error()
+	return ": " + lag.CopyErr.Error()
 }
 
 // lagView is the JSON form of a lag.
@@ -133,12 +133,12 @@ func snapshotWarning(r *backup.Result) string {
 	case r.Missed != "":
 		return problem + ": the source lacks " + r.Missed + ". With --ledger, name --snapshots too. Give each node snapshots.backup_fetch.enabled and a files_cleanup.max_snapshots of 2 or more. For one now, " + snapshotVotes
 	case r.Waiting != "":
-		return problem + ": the evidence of " + r.Waiting + " is in the file that still grows. Members vote for `concordat gov new trigger_ledger_chunk`; then run the backup again"
+		return problem + ": the evidence of " + r.Waiting + " is not in it yet: run the backup again"
 	}
 	return problem + ": the source has none. Set snapshots.time_interval on each node. For one now, " + snapshotVotes
 }
 
-const snapshotVotes = "members vote for `concordat gov new trigger_snapshot` and then for trigger_ledger_chunk; then run the backup again"
+const snapshotVotes = "members vote for `concordat gov new trigger_snapshot`; then run the backup again"
 
 // writeSnapshot prints the last line of a run.
 func writeSnapshot(w io.Writer, r *backup.Result) {

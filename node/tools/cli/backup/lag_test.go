@@ -40,7 +40,9 @@ func TestLagLimits(t *testing.T) {
 		{lacks(0, 0, 99*hour), lagLimits{0, 0}, ""},
 		{lacks(9, 0, 0), lagLimits{-1, hour}, "use --max-missing"},
 		{&backup.Lag{TailErr: errors.New("no node answers")}, lagLimits{0, -1}, "cannot tell what the backup lacks: no node answers"},
-		{&backup.Lag{TailErr: errors.New("no node answers")}, lagLimits{-1, -1}, ""},
+		{&backup.Lag{TailErr: errors.New("no node answers")}, lagLimits{-1, -1}, "cannot tell"},
+		{&backup.Lag{CopyErr: errors.New("too old")}, lagLimits{-1, -1}, "lacks the newest transactions"},
+		{&backup.Lag{CopyErr: errors.New("too old")}, lagLimits{9, -1}, ""},
 	} {
 		err := c.limits.checkLag(c.lag, now)
 		if (err == nil) != (c.want == "") ||

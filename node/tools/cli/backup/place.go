@@ -5,7 +5,6 @@ package backup
 import (
 	"context"
 	"io"
-	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -27,13 +26,15 @@ func (f *PlaceFlags) AddFlags(c *cobra.Command, env func(string) string) {
 // Place is a backup, or another copy of a ledger.
 type Place struct {
 	Store backup.Store
-	// Ledger is a folder of this machine with its ledger files. They are not verified.
-	Ledger string
+	// Ledger has folders of this machine with its ledger files, as for chunk.OpenDir. They are not
+	// verified.
+	Ledger []string
 	// IsBackup is false for the folder of a follower, a node or a restored backup.
 	IsBackup bool
 }
 
-// Open opens a place. It fetches the ledger files of a remote one into the folder scratch.
+// Open opens a place. It puts a tail, and the ledger files of a remote place, into the folder
+// scratch.
 func (f *PlaceFlags) Open(ctx context.Context, a *cmdutil.App,
 	name, scratch string) (*Place, error) {
 	store, err := f.target.openStore(a.Env, name, false)
@@ -44,12 +45,24 @@ func (f *PlaceFlags) Open(ctx context.Context, a *cmdutil.App,
 	if err != nil {
 		return nil, err
 	}
-	if len(files) == 0 {
-		return nil, cmdutil.Usagef("%s has no ledger files: name the place of `concordat backup run`, or a follower's folder", name)
+	_, isLocal := store.(backup.Dir)
+	p := &Place{Store: store, IsBackup: !isLocal || backup.IsBackupDir(name)}
+	if p.IsBackup {
+		tail := filepath.Join(scratch, "tail")
+		if found, err := backup.UnpackTail(ctx, store, tail); err != nil {
+			return nil, cmdutil.WithCopyExitCode(err)
+		} else if found {
+			p.Ledger = []string{tail}
+		}
 	}
-	if _, isLocal := store.(backup.Dir); isLocal {
-		_, err := os.Stat(filepath.Join(name, "backup.json"))
-		return &Place{store, filepath.Join(name, "ledger"), err == nil}, nil
+	switch {
+	case len(files) == 0 && p.Ledger == nil:
+		return nil, cmdutil.Usagef("%s has no ledger files: name the place of `concordat backup run`, or a follower's folder", name)
+	case len(files) == 0:
+		return p, nil
+	case isLocal:
+		p.Ledger = append(p.Ledger, filepath.Join(name, "ledger"))
+		return p, nil
 	}
 	for _, o := range files {
 		if _, ok := chunk.ParseName(o.Name); !ok {
@@ -59,7 +72,18 @@ func (f *PlaceFlags) Open(ctx context.Context, a *cmdutil.App,
 			return nil, err
 		}
 	}
-	return &Place{store, scratch, true}, nil
+	p.Ledger = append(p.Ledger, scratch)
+	return p, nil
+}
+
+// WarnOfTail is for commands that read folders of ledger files. It warns of one that is in a backup
+// which goes further.
+func WarnOfTail(a *cmdutil.App, dirs []string) {
+	for _, dir := range dirs {
+		if place := filepath.Dir(filepath.Clean(dir)); backup.HasTail(place) {
+			a.Warn(dir + " lacks the newest transactions of its backup: to read all, name the ledger that `concordat backup restore` writes")
+		}
+	}
 }
 
 func fetchChunk(ctx context.Context, from backup.Store, o backup.Object, dir string) error {

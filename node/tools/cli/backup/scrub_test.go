@@ -38,7 +38,7 @@ func TestTheLastLineNamesTheSnapshotOrTheRemedy(t *testing.T) {
 	const later = "snapshot_20_21.committed"
 	have := snapshot.Name{Seqno: 8}
 	expect(backup.Result{}, "NO snapshot", "snapshots.time_interval", "trigger_snapshot")
-	expect(backup.Result{Waiting: later}, "NO snapshot", later, "trigger_ledger_chunk")
+	expect(backup.Result{Waiting: later}, "NO snapshot", later, "run the backup again")
 	expect(backup.Result{Newest: have, Missed: later}, "NOT recent", later, "max_snapshots")
 	expect(backup.Result{Newest: have, Waiting: later}, "its newest snapshot is of 8\n")
 }

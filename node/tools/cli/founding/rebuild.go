@@ -3,10 +3,13 @@
 package founding
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -28,6 +31,8 @@ type Rebuild struct {
 	ServiceCert string
 	// Allow has words of --allow, and URLs addresses that the ledger lacks.
 	Allow, URLs []string
+	// Key names a member's key that is not in the folder. Its certificate is by default there.
+	Key cmdutil.SignerFlags
 	// Check, unless nil, may refuse the audited ledger. It gets the certificate of its service.
 	Check func(serviceCert []byte) error
 }
@@ -49,17 +54,17 @@ func (r *Rebuilt) RunsOtherProgram() bool {
 	return r.Code.Platform == platform.Virtual && err == nil && !r.ListsProgram(digest)
 }
 
-// Run audits a folder of ledger files, and writes what the working folder lacks. It never changes a
+// Run audits folders of ledger files, and writes what the working folder lacks. It never changes a
 // follower that is there.
 func (r *Rebuild) Run(ctx context.Context, a *cmdutil.App, c *cobra.Command,
-	ledgerDir string) (_ *Rebuilt, err error) {
+	ledgerDirs []string) (_ *Rebuilt, err error) {
 	defer func() { err = withExitCode(err) }()
 	lock, err := lockFolder(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer lock.Close()
-	k, err := openKept(a, cmdutil.CredentialReader(c))
+	k, err := openKeptWith(a, cmdutil.CredentialReader(c), r.Key)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +74,7 @@ func (r *Rebuild) Run(ctx context.Context, a *cmdutil.App, c *cobra.Command,
 	}
 	x := newAudit(a, k.folder, r.Allow)
 	defer x.discard()
-	if err := r.auditCopy(ctx, x, ledgerDir, k.memberKeyID); err != nil {
+	if err := r.auditCopy(ctx, x, ledgerDirs, k.memberKeyID); err != nil {
 		return nil, err
 	}
 	folder, err := k.complete(ctx, x.present)
@@ -107,19 +112,73 @@ type kept struct {
 	folder      *founding.Folder
 	bare        *founding.BareKeys
 	memberKeyID string
+	cli         *cmdutil.App
+}
+
+// loadKey returns the member's key that the command line names, nil if it names none.
+func loadKey(key cmdutil.SignerFlags, files credential.Reader) (*founding.ExistingKey, error) {
+	hasCert := key.MemberCert != ""
+	if key.IsManual() && hasCert {
+		return nil, cmdutil.Usagef("name --member-cert with --member-key or --signer")
+	} else if key.IsManual() {
+		return nil, nil
+	}
+	key.MemberCert = cmp.Or(key.MemberCert, "member_cert.pem")
+	m, err := key.LoadMember(&cmdutil.ServiceFlags{Credentials: files})
+	if err != nil && !hasCert && errors.Is(err, fs.ErrNotExist) {
+		err = fmt.Errorf("%w: name your member's certificate with --member-cert", err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &founding.ExistingKey{Member: m, File: key.MemberKey, Signer: key.Program}, nil
+}
+
+// adoptProfile lets later commands use a new profile whose key the user has named, as `concordat
+// login` does. It takes the place of no other profile.
+func adoptProfile(a *cmdutil.App, p *profile.Profile) {
+	store, adopted := a.ProfileStore(), *p
+	if store.CheckFolder(".", p) == nil {
+		return
+	}
+	list, err := store.List()
+	isTaken := func(other *profile.Profile) bool { return other.Name == adopted.Name }
+	for i := 2; slices.ContainsFunc(list, isTaken); i++ {
+		adopted.Name = fmt.Sprintf("%s-%d", p.Name, i)
+	}
+	if err == nil {
+		err = store.Save(&adopted)
+	}
+	if err != nil {
+		a.Warn(fmt.Sprintf("commands in this folder need `concordat login NAME` before they use your key: %v", err))
+		return
+	}
+	fmt.Fprintf(a.Err, "logged in as %s, so that commands in this folder use your key\n", adopted.Name)
 }
 
 func openKept(a *cmdutil.App, files credential.Reader) (*kept, error) {
+	return openKeptWith(a, files, cmdutil.SignerFlags{})
+}
+
+func openKeptWith(a *cmdutil.App, files credential.Reader,
+	named cmdutil.SignerFlags) (*kept, error) {
+	key, err := loadKey(named, files)
+	if err != nil {
+		return nil, err
+	}
 	if p, err := profile.ReadFolder("."); p == nil && err == nil {
-		bare, err := founding.ReadBareKeys(".", a.ProfileStore(), files)
+		bare, err := founding.ReadBareKeys(".", a.ProfileStore(), files, key)
 		if err != nil {
 			return nil, err
 		}
-		return &kept{bare: bare, memberKeyID: bare.MemberKeyID()}, nil
+		return &kept{bare: bare, memberKeyID: bare.MemberKeyID(), cli: a}, nil
 	}
 	folder, err := founding.OpenFolder(".", a.ProfileStore())
 	if err != nil {
 		return nil, err
+	}
+	if key != nil && key.Member.ID != folder.Card.MemberID() {
+		return nil, cmdutil.Usagef("this folder is of another member than the key that you named: use an empty folder for that one's keys")
 	}
 	return &kept{folder: folder, memberKeyID: folder.Card.MemberKeyID()}, nil
 }
@@ -127,7 +186,11 @@ func openKept(a *cmdutil.App, files credential.Reader) (*kept, error) {
 // complete returns the folder of a member of the service.
 func (k *kept) complete(ctx context.Context, p *founding.Present) (*founding.Folder, error) {
 	if k.folder == nil {
-		return k.bare.Rebuild(ctx, p)
+		folder, err := k.bare.Rebuild(ctx, p)
+		if err == nil {
+			adoptProfile(k.cli, folder.Profile)
+		}
+		return folder, err
 	}
 	if p.Organisations.ByMember(k.folder.Card.MemberID()) == nil {
 		return nil, founding.ErrNoMember
@@ -135,8 +198,9 @@ func (k *kept) complete(ctx context.Context, p *founding.Present) (*founding.Fol
 	return k.folder, nil
 }
 
-func (r *Rebuild) auditCopy(ctx context.Context, x *audit, dir, memberKeyID string) (err error) {
-	files := &follow.Folder{Dirs: []string{dir}, Uncommitted: true}
+func (r *Rebuild) auditCopy(ctx context.Context, x *audit, dirs []string,
+	memberKeyID string) (err error) {
+	files := &follow.Folder{Dirs: dirs, Uncommitted: true}
 	if r.ServiceCert != "" {
 		x.anchor, err = cmdutil.ReadServiceCert(r.ServiceCert)
 	} else if x.anchor == nil {

@@ -53,7 +53,8 @@ func (a app) approveCmd() *cobra.Command {
 			"And no known address may show the earlier service with a primary. --accept-fork opens a second service beside it.\n" +
 			"A node that is silent may still run, so the command names each, and asks whether it is off. With --yes, or without a\n" +
 			"terminal, it names them and goes on.\n\n" +
-			"With BACKUP it first rebuilds the working folder from your keys, as `recover start` does. `concordat up` then runs it.\n\n" +
+			"With BACKUP it first rebuilds the working folder from your keys, as `recover start` does. `concordat up` then runs it.\n" +
+			"If that backup, your follower or a node has a longer ledger, it says whom the recovery brings back.\n\n" +
 			"Exit code 3: the service is not open yet. Exit code 4: it failed a check.",
 		Example: "  concordat recover approve\n" +
 			"  concordat recover approve --service-cert ca_cert.pem --pin service.pin.json --member-cert alice_cert.pem --member-key alice_privk.pem --recovery-key alice_enc_privk.pem",
@@ -254,7 +255,7 @@ func (r *approval) step(ctx context.Context) error {
 
 // review shows what a successor keeps, and asks. It leaves no trace.
 func (r *approval) review(ctx context.Context, n *contact) error {
-	kept, err := describeKept(ctx, n)
+	kept, err := r.describeKept(ctx, n)
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"concordat/node/client/profile"
 	places "concordat/node/tools/cli/backup"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/founding"
@@ -18,9 +19,15 @@ import (
 type backupFlags struct {
 	place   places.PlaceFlags
 	rebuild founding.Rebuild
+	cmd     *cobra.Command
+	// name is the backup from which `recover approve` rebuilt the folder, "" for none.
+	name string
 }
 
+func (f *backupFlags) activeProfile() *profile.Profile { return cmdutil.ActiveProfile(f.cmd) }
+
 func (f *backupFlags) addFlags(c *cobra.Command, env func(string) string) {
+	f.cmd = c
 	f.place.AddFlags(c, env)
 	f.rebuild.AddFlags(c)
 }
@@ -65,6 +72,12 @@ func (a app) rebuildForApproval(ctx context.Context, c *cobra.Command, f *approv
 			return err
 		}
 	}
+	if c.Flags().Changed("signer") || c.Flags().Changed("member-key") {
+		r.Key = f.signer
+		if !c.Flags().Changed("member-cert") { // else it is that of another profile
+			r.Key.MemberCert = ""
+		}
+	}
 	folder, err := r.Run(ctx, a.App, c, place.Ledger)
 	if err != nil {
 		return err
@@ -72,6 +85,10 @@ func (a app) rebuildForApproval(ctx context.Context, c *cobra.Command, f *approv
 	if folder.At == nil {
 		a.Warn("the ledger has no node of your operator: for one, run this command again with --address")
 	}
+	if !r.Key.IsManual() { // it has the same key, and the form that the ledger has
+		f.signer.MemberCert = folder.Profile.MemberCert
+	}
+	f.backup.name = name
 	a.ReplaceProfile(c, folder.Profile)
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/tools/backup"
+	"concordat/node/tools/recoveryplan"
 	"concordat/node/tools/roster"
 )
 
@@ -37,9 +38,13 @@ type keptView struct {
 	LostFrom ledger.Seqno `json:"lost_from,omitempty"`
 	// Risks are the others that the member accepts.
 	Risks []string `json:"risks,omitempty"`
+	// Undone is what the recovery takes back, if a ledger at hand goes further.
+	Undone *recoveryplan.Undone `json:"undone,omitempty"`
 }
 
-func describeKept(ctx context.Context, n *contact) (*keptView, error) {
+// describeKept tells at once whom the successor brings back: the member's memory may yet refuse it,
+// and the member then decides whether to accept the loss.
+func (r *approval) describeKept(ctx context.Context, n *contact) (*keptView, error) {
 	previous, err := keys.ParseCertPEM([]byte(n.previous.Cert))
 	if err != nil {
 		return nil, err
@@ -56,6 +61,12 @@ func describeKept(ctx context.Context, n *contact) (*keptView, error) {
 	}
 	if k.Nodes, k.VacantSeats, err = fetchSeats(ctx, n.Client); err != nil {
 		return nil, err
+	}
+	h, closeHand := openHand(ctx, r.flags.backup.activeProfile(), r.flags.memory.Path, r.flags.backup.name)
+	defer closeHand()
+	k.Undone = h.Undone(ctx, recoveryplan.NodeLedger(n.Client), last)
+	for _, line := range k.Undone.Lines() {
+		r.tell(line)
 	}
 	members, errMembers := n.Members(ctx)
 	nodes, errNodes := n.Machines(ctx)

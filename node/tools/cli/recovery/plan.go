@@ -18,6 +18,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/keys"
 	"concordat/node/client/credential"
+	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/recoveryplan"
@@ -37,10 +38,12 @@ func (a app) planCmd() *cobra.Command {
 		Long: "Reads copies of one service's ledger, each in a folder of its own (a node's folder, or one with chunk files), as a recovery\n" +
 			"would read them, and changes nothing. It says which copy is best, what would be lost, where copies differ or are damaged,\n" +
 			"and what a recovery needs: the previous service's certificate, members' shares, a snapshot.\n" +
+			"It names the members, nodes, users, code and authority that a recovery from a copy would bring back, if another copy\n" +
+			"goes further, or the follower, the node or a running node of the organisation in whose folder it runs.\n" +
 			"Name the certificate that clients know the service by: without it each copy is taken for what it says it is.\n\n" +
 			"Exit code 4: no copy can be used, or going on would lose what is known to be committed.",
 		Example: "  concordat recover plan node0 node1 node2 --service-cert service_cert.pem\n" +
-			"  concordat recover plan backup/ledger --service-cert service_cert.pem --at-least 2.4711 --output json",
+			"  concordat recover plan backup --service-cert service_cert.pem --at-least 2.4711 --output json",
 		Args: cmdutil.AtLeastOne("the folders of the copies"),
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.runPlan(c.Context(), &f, args)
@@ -55,7 +58,7 @@ func (f *planFlags) addFlags(c *cobra.Command) {
 	c.Flags().StringVar(&f.serviceCert, "service-cert", "",
 		"certificate of the service that is to be recovered")
 	c.Flags().StringArrayVar(&f.atLeast, "at-least", nil,
-		"what is known to be committed: a transaction's id, a follower's folder or root file, or a shared folder of roots; may be repeated")
+		"what is known to be committed: a transaction's id, a follower's folder or root file, a shared folder of roots, or the folder of another backup; may be repeated")
 	c.Flags().BoolVar(&f.nodeSignatures, "accept-node-signatures", false,
 		"take a copy that only a node signed last, as CCF wrote it before version 6")
 	c.Flags().StringArrayVar(&f.archives, "archive", nil,
@@ -102,6 +105,13 @@ func addKnownCommit(o *recoveryplan.Options, known string) error {
 	if _, err := os.Stat(known); err != nil {
 		return cmdutil.Usagef("--at-least %q: %w, or the place of roots", known, ledger.ErrTxID)
 	}
+	if backup.IsBackupDir(known) {
+		id, err := backup.ClaimedEnd(context.Background(), backup.Dir(known))
+		if err != nil {
+			return fmt.Errorf("--at-least %s: %w", known, err)
+		}
+		return addKnownCommit(o, id.String())
+	}
 	roots, err := follow.ReadRoots(known)
 	if err != nil {
 		return fmt.Errorf("--at-least: %w", err)
@@ -125,7 +135,11 @@ func (a app) runPlan(ctx context.Context, f *planFlags, dirs []string) error {
 	}
 	v := newPlanView(p)
 	v.Checked = o.ServiceText != ""
-	if err := a.Print(v, func(w io.Writer) { writePlan(w, p, v.Checked) }); err != nil {
+	undone := findUndone(ctx, a.folderProfile(), p.Copies, f.atLeast)
+	for i, c := range p.Copies {
+		v.Copies[i].Undone = undone[c]
+	}
+	if err := a.Print(v, func(w io.Writer) { writePlan(w, p, v) }); err != nil {
 		return err
 	}
 	if !p.Safe {
@@ -180,8 +194,9 @@ type planView struct {
 
 type copyView struct {
 	*recoveryplan.Copy
-	LastSigned string `json:"last_signed,omitempty"`
-	Root       string `json:"root,omitempty"`
+	LastSigned string               `json:"last_signed,omitempty"`
+	Root       string               `json:"root,omitempty"`
+	Undone     *recoveryplan.Undone `json:"undone,omitempty"`
 }
 
 func newPlanView(p *recoveryplan.Plan) *planView {
@@ -199,17 +214,21 @@ func newPlanView(p *recoveryplan.Plan) *planView {
 	return v
 }
 
-func writePlan(w io.Writer, p *recoveryplan.Plan, checked bool) {
-	for _, c := range p.Copies {
-		writeCopy(w, c)
+func writePlan(w io.Writer, p *recoveryplan.Plan, v *planView) {
+	for _, c := range v.Copies {
+		writeCopy(w, c.Copy)
+		writeUndone(w, "  ", c.Undone)
 	}
 	if p.Best != nil {
-		writeRequirements(w, p.Best, checked)
+		writeRequirements(w, p.Best, v.Checked)
 	}
 	for _, text := range p.Warnings {
 		fmt.Fprintf(w, "WARNING: %s\n", text)
 	}
-	if p.Safe {
+	if p.Safe && p.Best.HasTail {
+		fmt.Fprintf(w,
+			"next: try with `concordat recover rehearse`, and run `concordat recover start`; by hand, start from the folder that `concordat backup restore` writes, since %s lacks the newest transactions\n", p.Best.Ledger)
+	} else if p.Safe {
 		fmt.Fprintf(w,
 			"next: copy these files, try with `concordat recover rehearse`, and start a node with command.type Recover on the copy\n")
 	}
@@ -290,9 +309,13 @@ func describeCopy(c *recoveryplan.Copy) string {
 }
 
 func writeRequirements(w io.Writer, c *recoveryplan.Copy, checked bool) {
+	from := c.Ledger
+	if c.HasTail {
+		from = filepath.Dir(from)
+	}
 	fmt.Fprintf(w,
 		"recover from %s: what is signed up to %s is kept, the new service begins with %d.%d\n",
-		c.Ledger, c.LastSigned, c.LastSigned.View+2, c.LastSigned.Seqno+1)
+		from, c.LastSigned, c.LastSigned.View+2, c.LastSigned.Seqno+1)
 	s := c.Service
 	if s == nil {
 		return

@@ -95,6 +95,9 @@ func (a app) runRehearsal(ctx context.Context, f *rehearseFlags, dir string) err
 		return err
 	}
 	out := newRehearsalView(dir, r)
+	if r.Copy != nil {
+		out.Undone = findUndone(ctx, a.folderProfile(), []*recoveryplan.Copy{r.Copy}, f.atLeast)[r.Copy]
+	}
 	if err := a.Print(out, out.writeText); err != nil {
 		return err
 	}
@@ -138,12 +141,13 @@ func (a app) printStep(s recoveryplan.Step) {
 }
 
 type rehearsalView struct {
-	Ledger     string              `json:"ledger"`
-	LastSigned string              `json:"last_signed,omitempty"`
-	Complete   bool                `json:"complete"`
-	Untouched  bool                `json:"copy_untouched"`
-	Seconds    float64             `json:"seconds"`
-	Steps      []recoveryplan.Step `json:"steps"`
+	Ledger     string               `json:"ledger"`
+	LastSigned string               `json:"last_signed,omitempty"`
+	Complete   bool                 `json:"complete"`
+	Untouched  bool                 `json:"copy_untouched"`
+	Seconds    float64              `json:"seconds"`
+	Steps      []recoveryplan.Step  `json:"steps"`
+	Undone     *recoveryplan.Undone `json:"undone,omitempty"`
 }
 
 func newRehearsalView(dir string, r *recoveryplan.Report) *rehearsalView {
@@ -165,6 +169,7 @@ func (v *rehearsalView) writeText(w io.Writer) {
 		}
 		fmt.Fprintf(w, "%s, %s: %s%s\n", s.Name, s.Outcome, s.Text, took)
 	}
+	writeUndone(w, "", v.Undone)
 	if v.Complete {
 		fmt.Fprintf(w,
 			"the service comes back from %s in %.0f s on this machine, people's time not counted\n",

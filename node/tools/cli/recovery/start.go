@@ -35,10 +35,11 @@ func (a app) startCmd() *cobra.Command {
 		Use:   "start BACKUP [-- NODE_COMMAND...]",
 		Short: "Recover a service from a backup and your keys",
 		Long: "For a service that lost half of its disks or more. One organisation runs it, in its folder, in the copy that it kept\n" +
-			"after `init member`, or in a folder with only its three _privk.pem files.\n\n" +
+			"after `init member`, or in a folder with only its _privk.pem files. For a member's key in a vault, name --signer.\n\n" +
 			"It audits BACKUP, which may also be a follower's folder. The root that your member once signed proves whose ledger\n" +
 			"that is. It writes what your folder lacks, with the node's addresses from the ledger unless you name others. If your\n" +
-			"node or follower still has a longer ledger, it takes that. It then runs node and follower as `concordat up` does.\n\n" +
+			"node or follower still has a longer ledger, it takes that. If anything at hand goes further still, it says whom the\n" +
+			"recovery brings back. It then runs node and follower as `concordat up` does.\n\n" +
 			"Each member then runs `concordat recover approve BACKUP`, and the other organisations `concordat up`. Until the service\n" +
 			"has opened, repeat this command after any interruption. Exit code 4: the backup failed a check.",
 		Example: "  concordat recover start /mnt/backup\n" +
@@ -59,6 +60,7 @@ func (a app) startCmd() *cobra.Command {
 		},
 	}
 	f.addFlags(c, a.Env)
+	f.rebuild.Key.AddFlags(c)
 	up.AddFlags(c)
 	c.Flags().StringVar(&f.rebuild.ServiceCert, "service-cert", "",
 		"certificate of the lost service or its authority (default: the folder's, or the one that your member acknowledged)")

@@ -92,6 +92,10 @@ func (s *start) prepareLedger(ctx context.Context, o recoveryplan.Options) error
 		return err
 	}
 	s.Warn(plan.Warnings...)
+	if plan.Best != nil {
+		undone := findUndone(ctx, s.folder.Profile, []*recoveryplan.Copy{plan.Best}, s.flags.atLeast)
+		writeUndone(s.Err, "", undone[plan.Best])
+	}
 	if !plan.Safe {
 		return cmdutil.Refused(errUnsafePlan)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/node/client/credential"
+	"concordat/node/tools/cli/backup"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/explorer"
 	"concordat/node/tools/webui"
@@ -46,6 +47,7 @@ func (a app) exploreCmd() *cobra.Command {
 			return cmdutil.AtLeastOne("the ledger's directories")(c, args)
 		},
 		RunE: func(c *cobra.Command, args []string) error {
+			backup.WarnOfTail(a.App, args)
 			if f.export != "" {
 				return a.runExport(&f, args)
 			}
