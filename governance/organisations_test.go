@@ -138,7 +138,7 @@ func TestRefusedAdmissionsAndExpulsions(t *testing.T) {
 		{"one certificate", dave("operator_cert", cert("dave-operator")+cert("bob"))},
 		{"no member", dave("replaces", w.id("dave"))},
 		{"less than recovery threshold", threshold(3), dave("replaces", w.id("bob"))},
-		{"less than recovery threshold", w.expulsion("bob"), w.expulsion("carol")},
+		{"less than recovery threshold", threshold(3), w.expulsion("carol")},
 		{"no trusted node", retire("alice"), retire("bob"), w.expulsion("carol")},
 		{"no active member", threshold(1), w.expulsion("bob"), w.expulsion("carol"),
 			w.expulsion("alice")},
@@ -220,12 +220,13 @@ func TestPreviewsSayWhatIsLeftBehind(t *testing.T) {
 		fixture.Contains(t, fixture.Encode(t, []any{r.Warnings, r.Effects}), parts...)
 	}
 	removal := actionJSON("remove_member", object{"member_id": w.id("carol")})
-	check(removal, "OperatorStays", "gov expel carol")
-	check(w.expulsion("carol"), "LeaverCanRead NoFailureLeft", "retire carol's node")
+	check(removal, "NoKeyToSpare OperatorStays", "gov expel carol")
+	check(w.expulsion("carol"), "LeaverCanRead NoFailureLeft NoKeyToSpare", "retire carol's node",
+		"one lost member key ends all votes", "2 of 2 shares")
 	check(w.admission("dave", nil), "NodesWithoutVote", "Once dave has joined")
 	check(actionJSON("set_member", object{"cert": string(w.person("dave").cert)}), "NoRecord")
 	check(actionJSON("set_member", object{"cert": string(w.person("carol").cert)}),
-		"MemberDemoted RecordChanged")
+		"MemberDemoted NoKeyToSpare RecordChanged")
 	check(w.setData("bob", object{"city": "Rome"}), "RecordChanged", "record of bob")
 	check(w.setData("bob", object{"name": "Carol", "operator_id": w.operatorOf("bob")}),
 		"RecordChanged", "of another one")
@@ -237,9 +238,9 @@ func TestPreviewsSayWhatIsLeftBehind(t *testing.T) {
 		object{"node_id": nodeOf("dave"), "valid_from": "2026-01-01"}), "RestartNeedsVote")
 
 	w.acceptActions(w.setData("carol", object{"name": "carol", "operator_id": nodeOf("9")}))
-	check(w.expulsion("carol"), "OperatorStays", "gov record")
+	check(w.expulsion("carol"), "NoKeyToSpare OperatorStays", "gov record")
 	w.acceptActions(w.setData("carol", object{"name": "carol"}))
-	check(removal, "OperatorStays", "gov record")
+	check(removal, "NoKeyToSpare OperatorStays", "gov record")
 	check(w.setData("carol", object{"name": "carol", "operator_id": w.operatorOf("carol")}), "",
 		"recorded as carol, with what runs at c:1")
 }

@@ -57,7 +57,7 @@ const (
 
 // actionTable has every action of the default constitution and of the files that add to it.
 var actionTable = []Action{
-	admission, expulsion,
+	admission, expulsion, rotation, allowRevoked, recordFormer,
 	{
 		Name: "set_member", Topic: People,
 		About:         "Add a member, or replace a member's keys and data",

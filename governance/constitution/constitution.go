@@ -48,6 +48,10 @@ var (
 	virtual string
 	//go:embed js/moves.js
 	moves string
+	//go:embed js/rotation.js
+	rotation string
+	//go:embed js/former.js
+	former string
 	//go:embed js/roles.js
 	roles string
 )
@@ -64,6 +68,8 @@ func Files() []File {
 		{"upgrade.js", upgrade},
 		{"moves.js", moves},
 		{"accounts.js", accounts},
+		{"rotation.js", rotation},
+		{"former.js", former},
 	}
 }
 
@@ -94,6 +100,8 @@ var addOns = []addOn{
 	{upgrade, []string{"set_code_upgrade", "remove_code_upgrade"}},
 	{moves, []string{"move_node", "cancel_node_move"}},
 	{accounts, []string{"renew_user"}},
+	{rotation, []string{"rotate_organisation_keys"}},
+	{former, []string{"allow_revoked_keys", "record_former_member"}},
 }
 
 func (a *addOn) isIncludedIn(constitution string) bool {

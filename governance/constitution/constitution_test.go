@@ -1,6 +1,7 @@
 package constitution_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -93,7 +94,8 @@ func TestAnUpgradeAddsTheNewExecutor(t *testing.T) {
 // Members who review an upgrade learn that its result is the default, and nothing else is.
 func TestTheDefaultIsRecognisedBeforeAndAfterAnUpgrade(t *testing.T) {
 	files := constitution.Files()
-	older := constitution.Join(files[:len(files)-1])
+	older := constitution.Join(files[:slices.IndexFunc(files,
+		func(f constitution.File) bool { return f.Name == "accounts.js" })])
 	olderVirtual := older + "\n" + constitution.Virtual().Text
 	const virtual = ", with the actions for virtual nodes)"
 	for text, want := range map[string]string{

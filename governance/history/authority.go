@@ -11,6 +11,7 @@ import (
 // founds a service.
 var voteOnlyTables = []string{
 	tables.Constitution, tables.ServiceConfigTable, tables.MembersCerts, tables.MembersEncryption,
+	tables.FormerMembersTable, tables.ThresholdBehindTable,
 	tables.UsersCerts, tables.UsersInfo, tables.UsersAccounts, tables.UsersCurrent,
 	tables.ModulesTable, tables.ModulesBytecode, tables.ModulesEngine, tables.EndpointsTable,
 	tables.JSRuntimeOptions, tables.CACertBundlesTable,

@@ -40,6 +40,8 @@ var effectDescribers = []struct {
 	{tables.MembersCerts, func(x *entryCheck, r *rowChange) { x.describePerson("member", r) }},
 	{tables.MembersEncryption, (*entryCheck).describeEncryptionKey},
 	{tables.MembersInfo, (*entryCheck).describeMemberInfo},
+	{tables.FormerMembersTable, (*entryCheck).describeFormerMember},
+	{tables.ThresholdBehindTable, singleRowDescriber("recovery threshold that has yet to reach more than half")},
 	{tables.UsersCerts, func(x *entryCheck, r *rowChange) { x.describePerson("user", r) }},
 	{tables.UsersInfo, (*entryCheck).describeUserInfo},
 	{tables.UsersAccounts, namedRowDescriber("account of certificate", true)},

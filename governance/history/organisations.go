@@ -27,6 +27,26 @@ func (x *entryCheck) describeReservedSeat(r *rowChange) {
 		ifElse(r.after == nil, "no longer reserved", "reserved"), shortID(r.key))
 }
 
+// describeFormerMember says who left, when and why, and whose keys a proposal may bring back.
+func (x *entryCheck) describeFormerMember(r *rowChange) {
+	var before, now organisation.Former
+	if r.after == nil {
+		x.addEffect("former member %s is forgotten, and its keys are no longer revoked", shortID(r.key))
+		return
+	}
+	if !x.decodeRow(tables.FormerMembersTable, r.key, r.after, &now) {
+		return
+	}
+	_ = jsondoc.Unmarshal(r.before, &before) // absent, or reported when it was written
+	now.MemberID = r.key
+	who := formatPerson(now.Label(), r.key)
+	if now.AllowedBy != "" && now.AllowedBy != before.AllowedBy {
+		x.addEffect("former member %s, %s: this proposal may bring its keys back", who, now.Event())
+	} else {
+		x.addEffect("former member %s, %s: its keys are revoked", who, now.Event())
+	}
+}
+
 // describeMemberData describes the record of an organisation in words, and other data as JSON.
 func (x *entryCheck) describeMemberData(id string, data jsondoc.Opaque) {
 	if o := organisation.FromMember(id, data); o.Recorded {

@@ -52,7 +52,12 @@ func firstLine(s string) string {
 func (x *entryCheck) memberCertName(member string) string {
 	text, ok := x.rowBefore(tables.MembersCerts, member)
 	if !ok {
-		text, _ = x.rowAfter(tables.MembersCerts, member)
+		text, ok = x.rowAfter(tables.MembersCerts, member)
+	}
+	if !ok {
+		if f := tables.ReadFormer(x.tx).ByMember(member); f != nil {
+			return f.Label()
+		}
 	}
 	return certName(text)
 }

@@ -43,7 +43,7 @@ func (r *dryRun) warnOfAuthorityHolders(after *stateSummary) {
 func (r *dryRun) removesShareHolder(after *stateSummary) bool {
 	return slices.ContainsFunc(r.before.active, func(id string) bool {
 		_, stays := after.members[id]
-		return r.before.keys[id] && !stays
+		return r.before.keys[id] && !stays && !after.hasRotated(id)
 	})
 }
 

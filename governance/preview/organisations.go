@@ -9,6 +9,7 @@ import (
 
 	"concordat/governance/action"
 	"concordat/governance/organisation"
+	"concordat/governance/organisation/owners"
 	"concordat/governance/tables"
 	"concordat/ledger/base/escape"
 	"concordat/ledger/kv"
@@ -22,6 +23,9 @@ const (
 	NoRecord         = "NoRecord"
 	LeaverCanRead    = "LeaverCanRead"
 	NoFailureLeft    = "NoFailureLeft"
+	// RevokedKeyReturns: the proposal overrides a revocation.
+	RevokedKeyReturns = "RevokedKeyReturns"
+	KeysAttested      = "KeysAttested"
 )
 
 // leaverKnowledge says what the keys that a service ends are still good for.
@@ -34,6 +38,8 @@ func (r *dryRun) checkOrganisations(after *stateSummary) {
 		was := &r.before.organisations[i]
 		is := after.organisations.ByMember(was.MemberID)
 		switch {
+		case after.hasRotated(was.MemberID):
+			r.reportRotation(was)
 		case is == nil:
 			r.checkLeaver(was, after)
 		case was.Recorded && (!is.Recorded || is.OperatorID != was.OperatorID):
@@ -42,9 +48,44 @@ func (r *dryRun) checkOrganisations(after *stateSummary) {
 		}
 	}
 	for i := range after.organisations {
-		r.checkNewRecord(&after.organisations[i], after)
+		if !r.isRotatedIn(after.organisations[i].MemberID, after) {
+			r.checkNewRecord(&after.organisations[i], after)
+		}
 	}
 	r.checkRuleCoverage(after)
+	r.checkAllowedKeys()
+	r.reportNumbers(after)
+}
+
+// hasRotated reports whether a member's organisation is still there, with newer keys.
+func (s *stateSummary) hasRotated(id string) bool {
+	next := s.former.AfterRotations(id)
+	return next != id && s.organisations.ByMember(next) != nil
+}
+
+// isRotatedIn reports whether a member is the next one of an organisation that is there today.
+func (r *dryRun) isRotatedIn(id string, after *stateSummary) bool {
+	return slices.ContainsFunc(r.before.active, func(old string) bool {
+		return old != id && after.former.AfterRotations(old) == id
+	})
+}
+
+func (r *dryRun) reportRotation(o *organisation.Organisation) {
+	r.addEffect(organisationEffect,
+		"The organisation %s would vote and hold its share with the new keys at once, and keep its nodes. Its present keys would be revoked.", o.Name)
+	r.warn(KeysAttested,
+		"By this proposal %s attests that nobody else has its present keys, which still open the ledger up to now. A thief could claim the same: compare the card's fingerprint with %[1]s. For stolen keys, use `concordat gov admit --replaces`.", o.Name)
+}
+
+// checkAllowedKeys warns of each former member whose revocation the proposal overrides.
+func (r *dryRun) checkAllowedKeys() {
+	tables.FormerMembers.EachReadable(r.Tx, func(id string, f organisation.Former) {
+		if f.MemberID = id; f.AllowedBy == r.p.ID {
+			r.warn(RevokedKeyReturns,
+				"The revoked keys of %s, member %s, could be in force again, for whoever has them now.",
+				f.Describe(), action.NameWithID("", id))
+		}
+	})
 }
 
 // checkLeaver reports what ends with a member, and warns of what does not.
@@ -106,6 +147,9 @@ func (r *dryRun) checkNewRecord(o *organisation.Organisation, after *stateSummar
 	case o.OperatorID != "":
 		r.warn(RestartNeedsVote,
 			"A node of %s would need a vote of its own: it has no seat under the replacement rule.", o.Name)
+	default:
+		r.addEffect(organisationEffect,
+			"Once %s has joined, it would vote and get a share. It would run no node.", o.Name)
 	}
 }
 
@@ -134,6 +178,7 @@ func (r *dryRun) checkRuleCoverage(after *stateSummary) {
 
 func (s *stateSummary) readOrganisations(tx *kv.Tx) {
 	s.organisations, s.waiting = tables.ReadOrganisations(tx), tables.ReservedSeats.Keys(tx)
+	s.former = tables.ReadFormer(tx)
 	for _, seat := range tables.ReadVacantSeats(tx) {
 		s.waiting = append(s.waiting, seat.Operator)
 	}
@@ -183,10 +228,13 @@ func (s *stateSummary) hasRecords() bool {
 
 // formatNode returns "bob's node (1a2b3c4d…)", or "node" and the id if its owner is unknown.
 func (s *stateSummary) formatNode(id string) string {
-	if s.organisations.ByNode(id) == nil {
-		return "node " + id
+	if s.organisations.ByNode(id) != nil {
+		return s.organisations.NodeLabel(id) + " (" + action.NameWithID("", id) + ")"
 	}
-	return s.organisations.NodeLabel(id) + " (" + action.NameWithID("", id) + ")"
+	if name := (owners.Names{}).AddFormer(s.former)[s.nodes[id].Operator]; name != "" {
+		return name + "'s node (" + action.NameWithID("", id) + ")"
+	}
+	return "node " + id
 }
 
 // formatNodeFirst is formatNode for the start of a sentence.
@@ -212,8 +260,17 @@ func (s *stateSummary) describeNodesOf(o *organisation.Organisation) string {
 }
 
 // onlyLosesOperators reports whether the replacement rule stays as it is, for fewer operators.
+// The next key of an operator who rotates is no further operator.
 func (c *stateComparison) onlyLosesOperators() bool {
 	old, now := decodeBoth[tables.ReplacementRule](c, tables.NodesReplacement, singleKey)
+	for _, id := range c.writtenKeys(tables.FormerMembersTable) {
+		_, f := decodeBoth[organisation.Former](c, tables.FormerMembersTable, id)
+		if f.Why == organisation.Rotated && slices.Contains(old.Operators, f.OperatorID) {
+			_, next := decodeBoth[tables.MemberInfo](c, tables.MembersInfo, f.Successor)
+			old.Operators = append(old.Operators,
+				organisation.FromMember(f.Successor, next.MemberData).OperatorID)
+		}
+	}
 	fewer := len(now.Operators) > 0 && isSubset(now.Operators, old.Operators)
 	old.Operators = now.Operators
 	return fewer && reflect.DeepEqual(old, now)

@@ -24,6 +24,7 @@ type stateSummary struct {
 	measurements map[string]int // rows, by table
 
 	organisations organisation.List
+	former        organisation.FormerList
 	rule          *tables.ReplacementRule // nil for none
 	waiting       []string                // operators of vacant and reserved seats
 }

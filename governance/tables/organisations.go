@@ -13,6 +13,28 @@ const ReservedSeatsTable = "public:ccf.gov.nodes.reserved_seats"
 // ReservedSeats is the handle of ReservedSeatsTable.
 var ReservedSeats = Bytes{ReservedSeatsTable}
 
+// FormerMembersTable and ThresholdBehindTable are Concordat's own, and only the constitution acts
+// on them. The first has a row for each member who left. The second has the recovery threshold
+// while that is to be more than half of the members, and too few are active to raise it.
+const (
+	FormerMembersTable   = "public:ccf.gov.members.former"
+	ThresholdBehindTable = "public:ccf.gov.service.threshold_behind"
+)
+
+// FormerMembers is the handle of FormerMembersTable.
+var FormerMembers = Rows[organisation.Former]{FormerMembersTable}
+
+// ReadFormer returns the members who left, without those whom members have let in again.
+func ReadFormer(tx *kv.Tx) (list organisation.FormerList) {
+	FormerMembers.EachReadable(tx, func(id string, f organisation.Former) {
+		if f.MemberID = id; !MemberCerts.Has(tx, id) {
+			list = append(list, f)
+		}
+	})
+	list.Sort()
+	return list
+}
+
 // ReadOrganisations returns an organisation for each member whose row can be read.
 func ReadOrganisations(tx *kv.Tx) (list organisation.List) {
 	Members.EachReadable(tx, func(id string, m MemberInfo) {

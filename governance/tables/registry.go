@@ -1,6 +1,9 @@
 package tables
 
-import "concordat/ledger/base/jsondoc"
+import (
+	"concordat/governance/organisation"
+	"concordat/ledger/base/jsondoc"
+)
 
 // Writer tells who may have written a row last, which decides the form of its JSON.
 type Writer uint8
@@ -62,6 +65,8 @@ var All = []Table{
 	jsonCell[ApprovalRule](RecoveryApproval, Script),
 	jsonTable[VacantSeat](VacantSeatsTable, Script),
 	rawTable(ReservedSeatsTable),
+	jsonTable[organisation.Former](FormerMembersTable, Script),
+	jsonCell[uint64](ThresholdBehindTable, Script),
 	jsonCell[AuthorityRequest](AuthorityRequestTable, Script),
 	rawTable(ProposalsTable),
 	jsonTable[ProposalInfo](ProposalsInfoTable, Script),

@@ -113,6 +113,71 @@
     table("nodes.replacement").set(keyOf(), ccf.strToBuf(JSON.stringify(rule)));
   };
 
+  /**
+   * former.js writes the row when the member is removed, and knows no reason.
+   * @type {(id: string, reason: Partial<Organisations.Departure>) => void}
+   */
+  const recordReason = (id, reason) => {
+    const row = get("members.former", id);
+    if (row !== undefined) {
+      table("members.former").set(keyOf(id), ccf.strToBuf(JSON.stringify({ ...row, ...reason })));
+    }
+  };
+
+  /**
+   * The operator of a member, and "" for one without a record if others have all seats.
+   * @type {(member: Organisations.Member) => string | undefined}
+   */
+  const findOperator = (member) => {
+    const recorded = rows("members.info").map(operatorOf).filter(Boolean);
+    const operators = [...seats().map((seat) => seat.operator), ...ruledOperators()];
+    return operatorOf(member) ?? (operators.every((id) => recorded.includes(id)) ? "" : undefined);
+  };
+
+  // ---- the recovery threshold ---------------------------------------------------
+
+  const MAX_THRESHOLD = 254;
+  const readThreshold = () => get("service.config")?.recovery_threshold ?? 0;
+  /** @type {(count: number) => number} */
+  const majorityOf = (count) => Math.floor(count / 2) + 1;
+
+  // Those who hold a share, or get one when they become active.
+  const participants = () =>
+    rows("members.info").filter(
+      ({ id, recovery_role: role = "Participant" }) => role === "Participant" && table("members.encryption_public_keys").has(keyOf(id)),
+    );
+
+  /** @type {(value: unknown) => void} */
+  const checkThreshold = (value) => {
+    if (value !== undefined && !(Number.isInteger(value) && Number(value) >= 1 && Number(value) <= MAX_THRESHOLD)) {
+      throw new Error(`recovery_threshold must be a whole number from 1 to ${MAX_THRESHOLD}`);
+    }
+  };
+
+  /**
+   * Sets the threshold for the members after an event, before that takes place. One that is more
+   * than half of the participants stays so, unless the proposal names another. It rises only as far
+   * as the active members can meet it, since a newcomer may never start. The cell threshold_behind
+   * then keeps the choice for the next event.
+   * @type {(event: { leaves?: string, comes: boolean, named: unknown }, proposalId: string) => void}
+   */
+  const followThreshold = ({ leaves, comes, named }, proposalId) => {
+    const [now, all, behind] = [readThreshold(), participants(), table("service.threshold_behind")];
+    const stay = all.filter(({ id }) => id !== leaves);
+    const active = stay.filter(({ status }) => status === "Active").length;
+    const isMajority = now === majorityOf(all.length) || get("service.threshold_behind") === now;
+    const majority = majorityOf(stay.length + Number(comes));
+    const next = Number(named ?? (isMajority ? Math.min(majority, Math.max(now, active)) : now));
+    if (next !== now) {
+      action("set_recovery_threshold").apply({ recovery_threshold: next }, proposalId);
+    }
+    if (isMajority && next < majority && next >= active) {
+      behind.set(keyOf(), ccf.strToBuf(String(next)));
+    } else if (behind.has(keyOf())) {
+      behind.delete(keyOf());
+    }
+  };
+
   // ---- leaving ----------------------------------------------------------------
 
   /** @type {(id: string) => Organisations.Leaver} */
@@ -121,7 +186,7 @@
     if (member === undefined) {
       throw new Error(`there is no member ${id}`);
     }
-    const operator = operatorOf(member);
+    const operator = findOperator(member);
     if (operator === undefined) {
       throw new Error(`member ${id} has no record, so its nodes are unknown: run \`concordat gov record\``);
     }
@@ -167,13 +232,16 @@
     "expel_organisation",
     new Action(
       (args = {}) => {
-        checkFields(args, ["member_id"]);
+        checkFields(args, ["member_id", "recovery_threshold"]);
+        checkThreshold(args.recovery_threshold);
         checkId(args.member_id, "member_id");
       },
       (args = {}, proposalId) => {
         checkOpen();
         const leaver = findLeaver(plain(args.member_id));
+        followThreshold({ leaves: leaver.id, comes: false, named: args.recovery_threshold }, proposalId);
         removeKeys(leaver, proposalId);
+        recordReason(leaver.id, { why: "expelled" });
         editRule(leaver.operator, []);
       },
     ),
@@ -219,7 +287,11 @@
 
   /** @type {Action["validate"]} */
   const checkAdmission = (args = {}) => {
-    checkFields(args, ["name", "cert", "encryption_pub_key", "operator_cert", "replaces"]);
+    checkFields(args, ["name", "cert", "encryption_pub_key", "operator_cert", "replaces", "no_node", "recovery_threshold"]);
+    checkThreshold(args.recovery_threshold);
+    if (args.no_node !== undefined && typeof args.no_node !== "boolean") {
+      throw new Error("no_node must be true or false");
+    }
     if (typeof args.name !== "string" || !NAME.test(args.name)) {
       throw new Error("name must have at most 40 letters, digits, dots and dashes");
     }
@@ -247,14 +319,19 @@
     checkKeysAreNew(host().pemToId(cert), operator_id, encryption_pub_key);
     const former = replaces === undefined ? undefined : findLeaver(plain(replaces));
     checkNameIsFree(name, former?.id);
+    const comes = former === undefined || participants().some(({ id }) => id === former.id);
+    followThreshold({ leaves: former?.id, comes, named: args?.recovery_threshold }, proposalId);
     if (former !== undefined) {
       removeKeys(former, proposalId);
+      recordReason(former.id, { why: "replaced", successor: host().pemToId(cert) });
     }
-    const member_data = { ...former?.member_data, name, operator_id, operator_cert };
+    const record = args?.no_node ? { operator_id: "", operator_cert: undefined } : { operator_id, operator_cert };
+    const member_data = { ...former?.member_data, name, ...record };
     const recovery_role = former?.hasShare === false ? "NonParticipant" : former?.recovery_role;
     action("set_member").apply({ cert, encryption_pub_key, member_data, recovery_role }, proposalId);
-    reserveSeat(operator_id);
-    editRule(former?.operator ?? "", [operator_id]);
+    const operators = args?.no_node ? [] : [operator_id];
+    operators.forEach(reserveSeat);
+    editRule(former?.operator ?? "", operators);
   };
 
   actions.set("admit_organisation", new Action(checkAdmission, admit));

@@ -27,6 +27,20 @@ func Of(list organisation.List) Names {
 	return n
 }
 
+// AddFormer adds the operators of those who left. One whose keys were rotated has not left.
+func (n Names) AddFormer(list organisation.FormerList) Names {
+	for _, f := range slices.Backward(list) {
+		if _, known := n[f.OperatorID]; known || f.OperatorID == "" {
+			continue
+		}
+		n[f.OperatorID] = "former member " + f.Label()
+		if list.ByMember(list.AfterRotations(f.MemberID)) == nil {
+			n[f.OperatorID] = f.Label()
+		}
+	}
+	return n
+}
+
 // Add notes the operator of a node or a seat.
 func (n Names) Add(id, operator string) {
 	name := n[operator]
@@ -42,7 +56,7 @@ func Read(tx *kv.Tx) Names {
 	tables.Members.EachReadable(tx, func(id string, m tables.MemberInfo) {
 		list = append(list, organisation.FromMember(id, m.MemberData))
 	})
-	n := Of(list)
+	n := Of(list).AddFormer(tables.ReadFormer(tx))
 	if len(n) > 0 {
 		tables.Nodes.EachReadable(tx, func(id string, row tables.NodeInfo) {
 			n.Add(id, row.Operator)

@@ -108,6 +108,7 @@ var operations = []apiOperation{
 	{verb: "GET", path: "/service/info", summary: "Read the identity and the configuration of the service.", result: "ServiceInfo"},
 	{verb: "GET", path: "/service/overview", summary: "See what was decided since the founding, and who could read or decide alone. Not part of CCF.", result: "Overview"},
 	{verb: "GET", path: "/service/rules", summary: "Get the rules in force, by the actions that set them. Not part of CCF.", result: "Rules"},
+	{verb: "GET", path: "/service/former-members", summary: "List the members who left, with when and why. Not part of CCF.", result: "FormerList"},
 	{verb: "GET", path: "/service/members", summary: "List the members.", result: "MemberList"},
 	{verb: "GET", path: "/service/members/{memberId}", summary: "Read a member.", result: "Member"},
 	{verb: "GET", path: "/service/users", summary: "List the users.", result: "UserList"},

@@ -86,6 +86,7 @@ func (h *Handlers) Endpoints() []frontend.Endpoint {
 		readEndpoint("/service/info", getServiceInfo),
 		readEndpoint("/service/overview", h.getOverview),
 		readEndpoint("/service/rules", getRules),
+		readEndpoint("/service/former-members", listFormerMembers),
 		readEndpoint("/service/members", listMembers),
 		readEndpoint("/service/members/{memberId}", getMember),
 		readEndpoint("/service/users", listUsers),

@@ -77,6 +77,8 @@ var schemas = jsonObject{
 		jsonObject{"endpoints": mapOf(mapOf(jsonObject{"anyOf": []jsonObject{
 			schemaRef("JavaScriptEndpoint"), schemaRef("StoredJavaScriptEndpoint"),
 		}}))}),
+	"Former":       formerMemberSchema,
+	"FormerList":   listOf("Former"),
 	"JoinPolicy":   joinPolicySchema,
 	"Jwk":          jwkSchema,
 	"Member":       memberSchema,

@@ -39,16 +39,18 @@ var (
 	}
 	thresholdField = action.Field{
 		Name: "threshold", Kind: action.Number, Min: 1,
-		About: "how many shares a recovery needs afterwards, if that is to change",
+		About: "how many shares a recovery needs afterwards; more than half stays so without it",
 	}
+	noNodeField = action.Field{Name: "no_node", Kind: action.Switch, About: "it runs no node"}
 )
 
 var events = []event{{
-	"admit", "An organisation joins", []action.Field{cardField, thresholdField},
+	"admit", "An organisation joins", []action.Field{cardField, noNodeField, thresholdField},
 	(*Console).buildAdmission,
 }, {
 	"replace", "An organisation gets new keys",
-	[]action.Field{organisationField, cardField, thresholdField}, (*Console).buildAdmission,
+	[]action.Field{organisationField, cardField, noNodeField, thresholdField},
+	(*Console).buildAdmission,
 }, {
 	"expel", "An organisation leaves", []action.Field{organisationField, thresholdField},
 	(*Console).buildExpulsion,
@@ -119,7 +121,7 @@ func (e *event) checkValues(values map[string]string) error {
 }
 
 func thresholdOf(values map[string]string) int {
-	n, _ := strconv.Atoi(values["threshold"]) // 0 keeps it
+	n, _ := strconv.Atoi(values["threshold"]) // 0 names none
 	return n
 }
 
@@ -129,11 +131,15 @@ func (c *Console) buildAdmission(ctx context.Context,
 	if err != nil {
 		return nil, nil, fmt.Errorf("card: %w", err)
 	}
-	text, err := consortium.Admit(ctx, c.Service, card, values["organisation"], thresholdOf(values))
+	text, err := consortium.Admit(ctx, c.Service, card, consortium.Terms{
+		Replaces: values["organisation"], Threshold: thresholdOf(values),
+		NoNode: values["no_node"] == "true",
+	})
 	if err != nil {
 		return nil, nil, err
 	}
-	line, err := consortium.JoinLine(ctx, c.Service, values["organisation"])
+	line, err := consortium.JoinLine(ctx, c.Service, values["organisation"],
+		values["no_node"] == "true")
 	return text, []string{
 		fmt.Sprintf("Compare the card's fingerprint with %s, over a second channel: `%s`", card.Name, card.Fingerprint()),
 		fmt.Sprintf("Once this is accepted, %s runs `%s`", card.Name, line),

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -43,6 +44,8 @@ type state struct {
 	members   []client.MemberInfo
 	list      organisation.List
 	threshold int
+	// keepsMajority: the constitution's admission and expulsion set the threshold themselves.
+	keepsMajority bool
 }
 
 // fetchState refuses a service whose constitution lacks an action.
@@ -58,28 +61,75 @@ func fetchState(ctx context.Context, c *client.Client, needed string) (*state, e
 	if err != nil {
 		return nil, err
 	}
+	threshold, err := FetchThreshold(ctx, c)
+	keepsMajority := strings.Contains(text, "followThreshold")
+	return &state{members, roster.FromLists(members, nil), threshold, keepsMajority}, err
+}
+
+// FetchThreshold returns the number of shares that a recovery needs.
+func FetchThreshold(ctx context.Context, c *client.Client) (int, error) {
 	var info struct {
 		Configuration struct{ RecoveryThreshold int }
 	}
-	err = c.GetJSON(ctx, "/gov/service/info"+apiVersion, &info)
-	list := roster.FromLists(members, nil)
-	return &state{members, list, info.Configuration.RecoveryThreshold}, err
+	err := c.GetJSON(ctx, "/gov/service/info"+apiVersion, &info)
+	return info.Configuration.RecoveryThreshold, err
 }
 
 const apiVersion = "?api-version=2024-07-01"
 
-// Admit returns the proposal that admits the organisation of a verified card. If replaces is a
-// name, all keys of that organisation end. A threshold of 0 stays as it is.
-func Admit(ctx context.Context, c *client.Client, card *founding.Card, replaces string,
-	threshold int) ([]byte, error) {
-	s, err := fetchState(ctx, c, action.Admission)
+// Terms are those of an admission. Each may be left out.
+type Terms struct {
+	// Replaces names the organisation whose keys end.
+	Replaces string
+	// Threshold is the one afterwards. Without it, more than half stays more than half.
+	Threshold int
+	NoNode    bool
+	// AllowRevoked names the former member whose revoked keys the card may have.
+	AllowRevoked string
+}
+
+// Admit returns the proposal that admits the organisation of a verified card.
+func Admit(ctx context.Context, c *client.Client, card *founding.Card, t Terms) ([]byte, error) {
+	needed := action.Admission
+	if t.NoNode || t.AllowRevoked != "" {
+		needed = action.AllowRevoked // the two came with one release
+	}
+	s, err := fetchState(ctx, c, needed)
 	if err != nil {
 		return nil, err
 	}
-	return s.admit(card.Identity, replaces, threshold)
+	if t.AllowRevoked == "" && slices.Contains(fetchUnrecorded(ctx, c, s.list), card.MemberID()) {
+		return nil, refuse("this is the card of a former member, whose keys are revoked: ask for a new one. To let them in all the same, upgrade the service, pass `concordat gov record --former`, and add --allow-revoked")
+	}
+	return s.admit(card.Identity, t)
 }
 
-// Expel returns the proposal that expels an organisation. A threshold of 0 stays as it is.
+// Rotate returns the proposal by which a member gives its organisation the keys of a verified card.
+func Rotate(ctx context.Context, c *client.Client, memberID string,
+	card *founding.Card) ([]byte, error) {
+	s, err := fetchState(ctx, c, action.Rotation)
+	if err != nil {
+		return nil, err
+	}
+	if s.list.ByMember(card.MemberID()) != nil {
+		return nil, refuse("the service has these keys already: run `concordat gov switch-keys`")
+	}
+	if err := s.checkKeysAreNew(card.Identity); err != nil {
+		return nil, err
+	}
+	args := cardArgs(card.Identity)
+	args["member_id"] = memberID
+	return Proposal(Step{action.Rotation, args}), nil
+}
+
+func cardArgs(card founding.Identity) map[string]any {
+	return map[string]any{
+		"name": card.Name, "cert": card.MemberCert, "encryption_pub_key": card.RecoveryKey,
+		"operator_cert": card.OperatorCert,
+	}
+}
+
+// Expel returns the proposal that expels an organisation. The threshold is as in Terms.
 func Expel(ctx context.Context, c *client.Client, name string, threshold int) ([]byte, error) {
 	s, err := fetchState(ctx, c, action.Expulsion)
 	if err != nil {
@@ -88,17 +138,17 @@ func Expel(ctx context.Context, c *client.Client, name string, threshold int) ([
 	return s.expel(name, threshold)
 }
 
-func (s *state) admit(card founding.Identity, replaces string, threshold int) ([]byte, error) {
+func (s *state) admit(card founding.Identity, t Terms) ([]byte, error) {
 	if err := s.checkKeysAreNew(card); err != nil {
 		return nil, err
 	}
-	step := Step{action.Admission, map[string]any{
-		"name": card.Name, "cert": card.MemberCert, "encryption_pub_key": card.RecoveryKey,
-		"operator_cert": card.OperatorCert,
-	}}
+	step := Step{action.Admission, cardArgs(card)}
+	if t.NoNode {
+		step.Args["no_node"] = true
+	}
 	leaver := ""
-	if replaces != "" {
-		o, err := s.findLeaver(replaces)
+	if t.Replaces != "" {
+		o, err := s.findLeaver(t.Replaces)
 		if err != nil {
 			return nil, err
 		}
@@ -107,7 +157,15 @@ func (s *state) admit(card founding.Identity, replaces string, threshold int) ([
 	if other := s.findLookalike(card.Name, leaver); other != "" {
 		return nil, refuse("the name %s is in use, by %s: ask for a card with another name or, for new keys of that organisation, add --replaces", card.Name, action.FormatName(other))
 	}
-	return s.withThreshold(step, leaver, threshold)
+	steps, err := s.withThreshold(step, leaver, t.Threshold)
+	if err != nil {
+		return nil, err
+	}
+	if t.AllowRevoked != "" {
+		steps = slices.Insert(steps, 0,
+			Step{action.AllowRevoked, map[string]any{"organisation": t.AllowRevoked}})
+	}
+	return Proposal(steps...), nil
 }
 
 func (s *state) expel(name string, threshold int) ([]byte, error) {
@@ -116,7 +174,11 @@ func (s *state) expel(name string, threshold int) ([]byte, error) {
 		return nil, err
 	}
 	step := Step{action.Expulsion, map[string]any{"member_id": o.MemberID}}
-	return s.withThreshold(step, o.MemberID, threshold)
+	steps, err := s.withThreshold(step, o.MemberID, threshold)
+	if err != nil {
+		return nil, err
+	}
+	return Proposal(steps...), nil
 }
 
 // nameOf returns the name in a member's data, or else that in its certificate.
@@ -153,7 +215,7 @@ func (s *state) findLeaver(name string) (*organisation.Organisation, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !s.list[i].Recorded {
+	if !s.list[i].Recorded && !s.keepsMajority { // a newer one sees whether it can have nodes
 		return nil, refuse("%s has no record, so its nodes are unknown: run `concordat gov record` first", action.FormatName(name))
 	}
 	return &s.list[i], nil
@@ -206,18 +268,24 @@ func keyIDs(recoveryKey string, certs ...string) map[string]bool {
 	return ids
 }
 
-// withThreshold returns the proposal of a step, if those who stay can meet the threshold without
+// withThreshold returns the steps of an event, if those who stay can meet the threshold without
 // a newcomer, who may never start.
-func (s *state) withThreshold(step Step, leaver string, threshold int) ([]byte, error) {
+func (s *state) withThreshold(step Step, leaver string, threshold int) ([]Step, error) {
 	if threshold < 0 {
 		return nil, refuse("the threshold is %d: want 1 or more", threshold)
 	}
 	steps := []Step{step}
-	if threshold != 0 && threshold != s.threshold {
+	shares := roster.Count(s.members, s.threshold).Shares
+	switch {
+	case threshold != 0 && s.keepsMajority:
+		step.Args["recovery_threshold"] = threshold
+	case threshold != 0 && threshold != s.threshold:
 		steps = []Step{
 			{"set_recovery_threshold", map[string]any{"recovery_threshold": threshold}}, step,
 		}
-	} else if leaver != "" {
+	case s.keepsMajority && step.Name == action.Expulsion && s.threshold == shares/2+1:
+		threshold = (shares-1)/2 + 1
+	case leaver != "":
 		threshold = s.threshold
 	}
 	holders := 0
@@ -230,5 +298,5 @@ func (s *state) withThreshold(step Step, leaver string, threshold int) ([]byte, 
 		return nil, refuse("a recovery would need %d shares, and only %s would hold one: give --threshold %d, and raise it when another member has joined",
 			threshold, escape.Plural(holders, "member", "members"), max(holders, 1))
 	}
-	return Proposal(steps...), nil
+	return steps, nil
 }

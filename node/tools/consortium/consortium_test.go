@@ -41,10 +41,10 @@ func TestEarlyRefusals(t *testing.T) {
 	members := []client.MemberInfo{
 		memberOf(alice, `null`), memberOf(bob, `{"name":"bob","operator_id":""}`),
 	}
-	s := &state{members, roster.FromLists(members, nil), 2}
+	s := &state{members, roster.FromLists(members, nil), 2, false}
 	admit := func(name, cert, replaces string, threshold int) error {
 		card := founding.Identity{Name: name, MemberCert: cert}
-		return fixture.Err(s.admit(card, replaces, threshold))
+		return fixture.Err(s.admit(card, Terms{Replaces: replaces, Threshold: threshold}))
 	}
 	fresh := alice.OperatorCert
 	fixture.Check(t, admit("dave", fresh, "", 0))
@@ -59,6 +59,11 @@ func TestEarlyRefusals(t *testing.T) {
 	fixture.Fails(t, fixture.Err(s.expel("", 1)), "has alice, bob")
 	fixture.Contains(t, string(fixture.Must(s.expel(bob.MemberID(), 1))(t)),
 		`"recovery_threshold":1}},{"name":"expel_organisation"`)
+
+	s.keepsMajority = true
+	fixture.Contains(t, string(fixture.Must(s.expel("alice", 0))(t)), `[{"name":"expel_organisation"`)
+	fixture.Contains(t, string(fixture.Must(s.expel("alice", 1))(t)), `"recovery_threshold":1}}]`)
+	fixture.Fails(t, admit("bob", fresh, "bob", 0), "--threshold 1")
 }
 
 func TestRecordsKeepOtherData(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"concordat/governance/tables"
@@ -45,7 +46,8 @@ func (n network) urls(matches func(id string) bool) (list []string) {
 
 // JoinLine returns the command with which a newcomer joins. It leaves out the nodes of the
 // organisation whose keys the newcomer replaces.
-func JoinLine(ctx context.Context, c *client.Client, replaces string) (string, error) {
+func JoinLine(ctx context.Context, c *client.Client, replaces string,
+	noNode bool) (string, error) {
 	n, err := fetchNetwork(ctx, c)
 	if err != nil {
 		return "", err
@@ -57,7 +59,11 @@ func JoinLine(ctx context.Context, c *client.Client, replaces string) (string, e
 	list := roster.FromLists(members, n.nodes)
 	leaver := cmp.Or(list.ByName(replaces), list.ByMember(replaces))
 	urls := n.urls(func(id string) bool { return leaver == nil || list.ByNode(id) != leaver })
-	return founding.JoinLine(urls, []byte(cmp.Or(n.Authority, n.Service))), nil
+	line := founding.JoinLine(urls, []byte(cmp.Or(n.Authority, n.Service)))
+	if noNode {
+		line, _, _ = strings.Cut(line, " --address")
+	}
+	return line, nil
 }
 
 // primaryTimeout bounds the silence of a primary that this machine may be unable to reach.

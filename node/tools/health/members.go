@@ -12,11 +12,13 @@ import (
 
 	"concordat/governance/action"
 	"concordat/governance/electorate"
+	"concordat/governance/organisation"
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
 	"concordat/node/client"
 	"concordat/node/recovery/readiness"
 	"concordat/node/tools/follow"
+	"concordat/node/tools/roster"
 )
 
 const readinessPath = "/gov/recovery/readiness"
@@ -48,15 +50,12 @@ func nameMembers(r *readiness.Report, ids []string) string {
 }
 
 func (s *Summary) judgeMembers(f *Facts) {
+	s.describeConsortium(f)
 	r := f.Readiness
 	if r == nil || !usesFollowers(r) {
 		return
 	}
-	changes := r.Electorate.Changes
-	if f.Follower != nil {
-		changes = r.Electorate.CompletedBy(&f.Follower.Electorate)
-	}
-	waiting, lasting := describeUnseen(r, changes)
+	waiting, lasting := describeUnseen(r, f.listChanges(), f.Consortium.Former)
 	s.Members = joinParts(cmp.Or(waiting, describeNewcomers(r)), lasting)
 }
 
@@ -66,17 +65,25 @@ func joinParts(parts ...string) string {
 
 // describeUnseen describes the oldest change that followers have yet to see, and the newest one
 // that only a new authority settles. Each is "" if there is none.
-func describeUnseen(r *readiness.Report, changes []electorate.Change) (waiting, lasting string) {
+//
+// An organisation that has rotated its keys has not left: it has attested that the old ones are its
+// own, and its follower has kept its memory. So it stands for its earlier member.
+func describeUnseen(r *readiness.Report, changes []electorate.Change,
+	former organisation.FormerList) (waiting, lasting string) {
 	remembered := electorate.Remembered{}
 	for id := range r.Members {
 		remembered[id] = r.Followers[id].Seqno
 	}
 	var uncertain string
 	for _, c := range changes {
+		c.Former = slices.Clone(c.Former)
+		for i, id := range c.Former {
+			c.Former[i] = former.AfterRotations(id)
+		}
 		switch missing, needed := c.Missing(remembered); {
 		case needed > len(missing):
 			if r.AuthorityAt > 0 && r.AuthorityAt < c.At {
-				lasting = fmt.Sprintf("removed members were a majority until transaction %d, and can open a copy from before it under ca_cert.pem: vote set_certificate_authority", c.At)
+				lasting = describeLeftMajority(r, c, former)
 			}
 		case needed > 0 && c.Inexact:
 			uncertain = fmt.Sprintf("it is unknown whether changes up to transaction %d have been seen: no follower has confirmed them for %s", c.At, nameMembers(r, missing))
@@ -85,6 +92,22 @@ func describeUnseen(r *readiness.Report, changes []electorate.Change) (waiting, 
 		}
 	}
 	return cmp.Or(waiting, uncertain), lasting
+}
+
+// describeLeftMajority says who can open a copy from before a change, and what ends that.
+func describeLeftMajority(r *readiness.Report, c electorate.Change,
+	former organisation.FormerList) string {
+	var names []string
+	for _, id := range c.Former {
+		if f := former.ByMember(id); f != nil {
+			names = append(names, f.Describe())
+		} else if _, stays := r.Members[id]; !stays {
+			names = append(names, "member "+shortIDs([]string{id}))
+		}
+	}
+	return fmt.Sprintf("the former members %s were a majority until transaction %d, so whoever has all their keys can reopen a copy from before it, which clients of ca_cert.pem would accept. "+
+		"If you distrust them, vote for `concordat gov new set_certificate_authority --until DAY`: every client must get the new ca_cert.pem by that day, or at once without --until",
+		strings.Join(names, " and "), c.At)
 }
 
 // describeNewcomers warns if too few followers run to see the next activation. One that has just
@@ -123,6 +146,7 @@ func ChangeWarning(ctx context.Context, c *client.Client, at ledger.Seqno) strin
 	if err != nil || !r.Electorate.Opened || r.Electorate.Written < at {
 		return "" // older nodes do not tell
 	}
+	former, _ := roster.FetchFormer(ctx, c) // older nodes do not tell
 	for deadline := time.Now().Add(seenTimeout); ; {
 		r, err = fetchReadiness(ctx, c, readinessPath)
 		if err != nil {
@@ -131,7 +155,7 @@ func ChangeWarning(ctx context.Context, c *client.Client, at ledger.Seqno) strin
 		if !usesFollowers(r) {
 			return ""
 		}
-		waiting, lasting := describeUnseen(r, r.Electorate.Changes)
+		waiting, lasting := describeUnseen(r, r.Electorate.Changes, former)
 		waiting = cmp.Or(waiting, describeNewcomers(r))
 		if waiting == "" || !isFollowerBehind(r, at) || time.Now().After(deadline) {
 			return joinParts(waiting, lasting)

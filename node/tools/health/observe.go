@@ -69,6 +69,7 @@ type Facts struct {
 	Upgrade       Upgrade
 	Seating       Seating
 	Organisations organisation.List
+	Consortium    Consortium
 	RuleOperators []string // of automatic node replacement, if it names any
 	// Expiring has certificates of users and CA bundles: at least those that need renewal.
 	Expiring []certs.Certificate
@@ -435,6 +436,7 @@ func (f *Facts) fetchDetails(ctx context.Context, c *client.Client) (err error) 
 		return err
 	}
 	f.fetchRuleOperators(ctx, c)
+	f.fetchConsortium(ctx, c)
 	f.fetchUpgrade(ctx, c)
 	if err := f.fetchSurveys(ctx, c); err != nil {
 		return err

@@ -96,7 +96,7 @@ func TestUnseenChanges(t *testing.T) {
 	fixture.Contains(t, says(change(20, "a"), change(30, "a b")), "transaction 20", "these: a;")
 	r.Followers["x"] = readiness.Follower{Seqno: 50} // of a removed member
 	fixture.Contains(t, says(change(20, "a b x")), "of 1 of these: a;")
-	fixture.Contains(t, says(change(20, "b x y")), "vote set_certificate_authority")
+	fixture.Contains(t, says(change(20, "b x y")), "gov new set_certificate_authority")
 	r.AuthorityAt = 20
 	fixture.Equal(t, says(change(20, "b x y")), "")
 

@@ -38,7 +38,7 @@ func (f *Facts) fetchRuleOperators(ctx context.Context, c *client.Client) {
 
 // Owners returns whose nodes the service has.
 func (f *Facts) Owners() owners.Names {
-	names := owners.Of(f.Organisations)
+	names := owners.Of(f.Organisations).AddFormer(f.Consortium.Former)
 	for _, n := range f.Nodes {
 		names.Add(n.ID, n.Operator)
 	}

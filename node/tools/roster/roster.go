@@ -7,6 +7,8 @@ import (
 	"net/http"
 
 	"concordat/governance/organisation"
+	"concordat/governance/organisation/owners"
+	"concordat/governance/tables"
 	"concordat/node/client"
 )
 
@@ -30,6 +32,34 @@ func Fetch(ctx context.Context, c *client.Client) (organisation.List, error) {
 	list := FromLists(members, nodes)
 	list.Reserve(seats.Reserved)
 	return list, nil
+}
+
+// FetchFormer returns the members who left. Nodes up to 0.4.0 answer with an error.
+func FetchFormer(ctx context.Context, c *client.Client) (organisation.FormerList, error) {
+	var list struct{ Value organisation.FormerList }
+	err := c.GetJSON(ctx, "/gov/service/former-members?api-version=2024-07-01", &list)
+	list.Value.Sort()
+	return list.Value, err
+}
+
+// FetchOwners returns the names of present and former operators. Those that the node does not tell
+// go by their ids.
+func FetchOwners(ctx context.Context, c *client.Client) owners.Names {
+	members, _ := c.Members(ctx)
+	former, _ := FetchFormer(ctx, c)
+	return owners.Of(FromLists(members, nil)).AddFormer(former)
+}
+
+// Count returns the numbers of a service with these members.
+func Count(members []client.MemberInfo, threshold int) organisation.Numbers {
+	n := organisation.Numbers{Members: len(members), Threshold: threshold}
+	for _, m := range members {
+		if m.Role == string(tables.Participant) {
+			n.Shares++
+		}
+		n.HasOwner = n.HasOwner || m.Role == string(tables.Owner)
+	}
+	return n
 }
 
 // FromLists is Fetch for lists that were fetched before, without reserved seats.

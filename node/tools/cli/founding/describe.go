@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"concordat/governance/constitution"
+	"concordat/governance/organisation"
 	"concordat/governance/snpfloor"
 	"concordat/ledger/base/escape"
 	"concordat/node/attest/platform"
@@ -162,7 +163,15 @@ func warnings(c *founding.Charter) []string {
 	if c.Threshold == 1 && len(c.Cards) > 1 {
 		list = append(list, thresholdWarning)
 	}
-	return list
+	n := len(c.Cards)
+	return withLostKeyCost(list, organisation.Numbers{Members: n, Shares: n, Threshold: c.Threshold})
+}
+
+func withLostKeyCost(warnings []string, n organisation.Numbers) []string {
+	if cost := n.LostKeyCost(); cost != "" {
+		return append(warnings, cost)
+	}
+	return warnings
 }
 
 // floorWarnings compares the floor of an invitation with the one of this program.

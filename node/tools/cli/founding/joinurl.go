@@ -118,7 +118,7 @@ func (a app) runJoinURL(ctx context.Context, f *joinFlags, files credential.Read
 // poll asks the nodes in turn, since each may be down or behind.
 func (j *lateJoin) poll(ctx context.Context) error {
 	j.deadline = time.Now().Add(joinTimeout)
-	said := map[string]bool{}
+	var repeats cmdutil.RepeatFilter
 	for {
 		var last error
 		for _, address := range j.urls {
@@ -126,8 +126,7 @@ func (j *lateJoin) poll(ctx context.Context) error {
 			if !errors.As(last, new(*founding.Waiting)) {
 				return last
 			}
-			if text := escape.Line(last.Error()); !said[text] {
-				said[text] = true
+			if text := escape.Line(last.Error()); repeats.Passes(text, time.Now()) {
 				fmt.Fprintln(j.Err, text)
 			}
 		}
@@ -259,6 +258,9 @@ func (j *lateJoin) checkPresent(ctx context.Context) error {
 		return err
 	}
 	if j.at = j.flags.withSeat(j.at, j.present.SeatOf(id)); j.at == nil {
+		if j.present.RunsNoNode(id) {
+			return nil
+		}
 		return errNoAddress
 	}
 	if err := j.present.CheckAddresses(id, j.at); err != nil {
@@ -271,6 +273,10 @@ func (j *lateJoin) writeText(w io.Writer) {
 	writePresent(w, j.present, j.member.ID)
 	fmt.Fprintf(w, "\nthe ledger is verified up to %s, and %s is an active member\n", j.head.ID,
 		j.folder.Card.Name)
+	if j.at == nil {
+		fmt.Fprintln(w, "\nyou run no node. For your follower, now and after every boot:\n  concordat up")
+		return
+	}
 	writeAddresses(w, j.at)
 	fmt.Fprintf(w, "\nnext, now and after every boot:\n  %s\n", bootCommands(&j.present.Code))
 }

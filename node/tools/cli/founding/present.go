@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"concordat/governance/constitution"
+	"concordat/governance/organisation"
 	"concordat/node/attest"
 	"concordat/node/tools/founding"
 )
@@ -63,10 +64,16 @@ func presentWarnings(p *founding.Present, id founding.Identity) []string {
 	if o.RecoveryKey == "" {
 		list = append(list, "the service has no recovery key of yours, so you get no share")
 	}
-	if !p.IsInRule(id) || !o.Reserved && p.SeatOf(id) == nil {
+	if !p.RunsNoNode(id) && (!p.IsInRule(id) || !o.Reserved && p.SeatOf(id) == nil) {
 		list = append(list, "the service keeps no seat for you: once your node runs, members have to accept node/join_proposal.json")
 	}
-	return list
+	n := organisation.Numbers{Members: len(p.Organisations), Threshold: int(p.Threshold)}
+	for _, other := range p.Organisations {
+		if other.RecoveryKey != "" {
+			n.Shares++
+		}
+	}
+	return withLostKeyCost(list, n)
 }
 
 // adviseCode returns the code for a node that joins by an invitation. After the opening, members

@@ -129,6 +129,7 @@ func Command(base *cmdutil.App) *cobra.Command {
 	},
 		a.activateCmd(), a.newCmd(), a.draftCmd(), a.proposeCmd(), a.diffCmd(),
 		a.voteCmd(), a.withdrawCmd(), a.admitCmd(), a.expelCmd(), a.recordCmd(), a.upgradeCmd(),
+		a.rotateCmd(), a.switchKeysCmd(),
 		a.showCmd(), a.membersCmd(), a.usersCmd(), a.nodesCmd(), a.constitutionCmd())
 }
 

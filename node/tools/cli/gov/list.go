@@ -21,11 +21,18 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/roster"
 )
 
 func (a app) membersCmd() *cobra.Command {
-	return newListCmd(a, "members", []string{"ID", "STATUS", "NAME", "RECOVERY", "DATA"},
-		(*client.Client).Members, func(m client.MemberInfo) []string {
+	var former organisation.FormerList
+	fetch := func(c *client.Client, ctx context.Context) ([]client.MemberInfo, error) {
+		former, _ = roster.FetchFormer(ctx, c) // older nodes do not tell
+		return c.Members(ctx)
+	}
+	footer := func(w io.Writer) { writeFormer(w, former) }
+	return newListCmd(a, "members", []string{"ID", "STATUS", "NAME", "RECOVERY", "DATA"}, footer,
+		fetch, func(m client.MemberInfo) []string {
 			name := client.NameIn(m.Cert)
 			if o := organisation.FromMember(m.ID, m.Data); o.Recorded {
 				name = o.Name
@@ -35,9 +42,23 @@ func (a app) membersCmd() *cobra.Command {
 		})
 }
 
+// writeFormer adds a second table, if anybody has left.
+func writeFormer(w io.Writer, list organisation.FormerList) {
+	if len(list) == 0 {
+		return
+	}
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(t, "\nFORMER MEMBER\tNAME\tWHY\tWHEN\tPROPOSAL")
+	for _, f := range list {
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", escape.Line(f.MemberID), f.Label(),
+			escape.Line(string(f.Why)), escape.Line(f.Left), escape.Line(cmdutil.ShortID(f.ProposalID)))
+	}
+	_ = t.Flush() // w keeps the error
+}
+
 func (a app) usersCmd() *cobra.Command {
 	head := []string{"ID", "NAME", "DATA", "VALID UNTIL", "ACCOUNT"}
-	return newListCmd(a, "users", head, (*client.Client).Users,
+	return newListCmd(a, "users", head, nil, (*client.Client).Users,
 		func(u client.UserInfo) []string {
 			var row struct {
 				Data json.RawMessage `json:"user_data"`
@@ -66,7 +87,7 @@ func formatUserExpiry(pem string, now time.Time) string {
 
 func (a app) nodesCmd() *cobra.Command {
 	var counts nodeCounts
-	c := newListCmd(a, "nodes", []string{"ID", "STATUS", "ADDRESSES", "OWNER", "DATA"},
+	c := newListCmd(a, "nodes", []string{"ID", "STATUS", "ADDRESSES", "OWNER", "DATA"}, nil,
 		counts.fetchOwnedNodes, func(n ownedNode) []string {
 			var at []string
 			for _, name := range slices.Sorted(maps.Keys(n.Interfaces)) {
@@ -78,8 +99,8 @@ func (a app) nodesCmd() *cobra.Command {
 	return c
 }
 
-// newListCmd returns a command that lists members, users or nodes of the service.
-func newListCmd[T any](a app, what string, head []string,
+// newListCmd returns a command that lists members, users or nodes of the service. footer may be nil.
+func newListCmd[T any](a app, what string, head []string, footer func(io.Writer),
 	fetch func(*client.Client, context.Context) ([]T, error), row func(T) []string) *cobra.Command {
 	var f cmdutil.ServiceFlags
 	c := &cobra.Command{
@@ -114,6 +135,9 @@ func newListCmd[T any](a app, what string, head []string,
 					fmt.Fprintln(t, strings.Join(cells, "\t"))
 				}
 				_ = t.Flush() // w keeps the error
+				if footer != nil {
+					footer(w)
+				}
 			})
 		},
 	}

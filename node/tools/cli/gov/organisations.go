@@ -18,15 +18,18 @@ import (
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/consortium"
+	"concordat/node/tools/follow"
 	"concordat/node/tools/founding"
+	"concordat/node/tools/roster"
 )
 
 // eventCommand submits the one proposal for an event in the life of a consortium.
 type eventCommand struct {
 	app
-	flags     proposeFlags
-	threshold int
-	replaces  string
+	flags   proposeFlags
+	terms   consortium.Terms
+	newKeys string // the folder of a rotation
+	former  bool   // record those who left
 }
 
 // complete gives a command the flags of a proposal, and a connection for run.
@@ -56,16 +59,16 @@ func (e *eventCommand) complete(c *cobra.Command,
 }
 
 func (e *eventCommand) validateFlags(c *cobra.Command) error {
-	if c.Flags().Changed("threshold") && e.threshold < 1 {
-		return cmdutil.Usagef("--threshold %d: want 1 or more", e.threshold)
+	if c.Flags().Changed("threshold") && e.terms.Threshold < 1 {
+		return cmdutil.Usagef("--threshold %d: want 1 or more", e.terms.Threshold)
 	}
-	if c.Flags().Changed("replaces") && e.replaces == "" {
+	if c.Flags().Changed("replaces") && e.terms.Replaces == "" {
 		return cmdutil.Usagef("--replaces is empty: name the organisation whose keys end")
 	}
 	return e.flags.validate()
 }
 
-const thresholdUsage = "also set the number of shares that a recovery needs (default: as it is)"
+const thresholdUsage = "the number of shares that a recovery needs afterwards (default: more than half if it is that now, and else as it is)"
 
 func (a app) admitCmd() *cobra.Command {
 	e := &eventCommand{app: a}
@@ -74,13 +77,18 @@ func (a app) admitCmd() *cobra.Command {
 		Short: "Propose to admit an organisation, or to replace its keys",
 		Long: "CARD is the file that `concordat init member` made. One proposal gives its organisation a vote, a recovery share and a seat\n" +
 			"for one node. Compare the card's fingerprint with its owner first. The command prints the line with which the newcomer joins.\n" +
-			"With --replaces, the old keys and nodes end as with `concordat gov expel`. Exit code 4 means that nothing was proposed.",
+			"With --replaces, the old keys and nodes end as with `concordat gov expel`. A card with a revoked key is refused.\n" +
+			"Exit code 4 means that nothing was proposed.",
 		Example: "  concordat gov admit dave.card --vote\n  concordat gov admit bob.card --replaces bob --vote",
 		Args:    cmdutil.ExactArgs(1, "the newcomer's card"),
 	}
-	c.Flags().StringVar(&e.replaces, "replaces", "",
+	c.Flags().StringVar(&e.terms.Replaces, "replaces", "",
 		"the organisation whose lost or stolen keys this card replaces")
-	c.Flags().IntVar(&e.threshold, "threshold", 0, thresholdUsage)
+	c.Flags().IntVar(&e.terms.Threshold, "threshold", 0, thresholdUsage)
+	c.Flags().BoolVar(&e.terms.NoNode, "no-node", false,
+		"it votes and holds a share, and runs no node")
+	c.Flags().StringVar(&e.terms.AllowRevoked, "allow-revoked", "",
+		"the former member, by name or id, whose revoked keys this card may bring back")
 	return e.complete(c, e.admit)
 }
 
@@ -89,11 +97,11 @@ func (e *eventCommand) admit(ctx context.Context, service *client.Client, args [
 	if err != nil {
 		return err
 	}
-	text, err := consortium.Admit(ctx, service, card, e.replaces, e.threshold)
+	text, err := consortium.Admit(ctx, service, card, e.terms)
 	if err != nil {
 		return err
 	}
-	line, err := consortium.JoinLine(ctx, service, e.replaces)
+	line, err := consortium.JoinLine(ctx, service, e.terms.Replaces, e.terms.NoNode)
 	if err != nil {
 		return err
 	}
@@ -131,12 +139,12 @@ func (a app) expelCmd() *cobra.Command {
 		Example: "  concordat gov expel carol --vote",
 		Args:    cmdutil.ExactArgs(1, "the organisation's name"),
 	}
-	c.Flags().IntVar(&e.threshold, "threshold", 0, thresholdUsage)
+	c.Flags().IntVar(&e.terms.Threshold, "threshold", 0, thresholdUsage)
 	return e.complete(c, e.expel)
 }
 
 func (e *eventCommand) expel(ctx context.Context, service *client.Client, args []string) error {
-	text, err := consortium.Expel(ctx, service, args[0], e.threshold)
+	text, err := consortium.Expel(ctx, service, args[0], e.terms.Threshold)
 	if err != nil {
 		return err
 	}
@@ -145,16 +153,57 @@ func (e *eventCommand) expel(ctx context.Context, service *client.Client, args [
 
 func (a app) recordCmd() *cobra.Command {
 	e := &eventCommand{app: a}
-	return e.complete(&cobra.Command{
+	c := &cobra.Command{
 		Use:   "record [CARD | NAME=OPERATOR_CERT]...",
 		Short: "Propose to record which operator belongs to which member",
 		Long: "A service that an earlier release founded, or that was founded by hand, does not know whose nodes are whose. Without\n" +
-			"arguments this takes the cards of the invitation in this folder. NAME=none records a member who runs no node.",
+			"arguments this takes the cards of the invitation in this folder. NAME=none records a member who runs no node.\n" +
+			"With --former it reads the whole ledger, and records those who left before the service remembered its former members.",
 		Example: "  concordat gov record --vote\n  concordat gov record alice=alice_operator.pem bob=none --vote",
-	}, e.record)
+	}
+	c.Flags().BoolVar(&e.former, "former", false,
+		"record the members who left under an earlier constitution, so that their keys are refused")
+	return e.complete(c, e.record)
+}
+
+func (e *eventCommand) recordFormer(ctx context.Context, service *client.Client) error {
+	if err := consortium.CheckRemembers(ctx, service); err != nil {
+		return err
+	}
+	known, err := roster.FetchFormer(ctx, service)
+	if err != nil {
+		return fmt.Errorf("the node lists no former members, so upgrade it first: %w", err)
+	}
+	node, err := follow.NewNode(e.flags.CurrentURL(ctx, service.ServiceCert()), service.ServiceCert())
+	if err != nil {
+		return err
+	}
+	defer node.Close()
+	leavers, err := founding.FindLeavers(ctx, node)
+	if err != nil {
+		return fmt.Errorf("reading the ledger: %w", err)
+	}
+	if steps := consortium.FormerRecords(leavers, known); len(steps) > 0 {
+		return e.submit(ctx, consortium.Proposal(steps...))
+	}
+	return e.reportRecorded("former member")
+}
+
+func (e *eventCommand) reportRecorded(who string) error {
+	if e.Output == "id" {
+		return consortium.Refusal("every " + who + " has a record, so there is nothing to propose")
+	}
+	return e.Print(map[string]bool{"recorded": true}, func(w io.Writer) {
+		fmt.Fprintf(w, "Every %s has a record: there is nothing to propose.\n", who)
+	})
 }
 
 func (e *eventCommand) record(ctx context.Context, service *client.Client, args []string) error {
+	if e.former && len(args) > 0 {
+		return cmdutil.Usagef("--former finds them in the ledger: leave the arguments out")
+	} else if e.former {
+		return e.recordFormer(ctx, service)
+	}
 	members, err := service.Members(ctx)
 	if err != nil {
 		return err
@@ -179,12 +228,7 @@ func (e *eventCommand) record(ctx context.Context, service *client.Client, args 
 	if err := consortium.CheckRecorded(members); err != nil {
 		return err
 	}
-	if e.Output == "id" {
-		return consortium.Refusal("every member has a record, so there is nothing to propose")
-	}
-	return e.Print(map[string]bool{"recorded": true}, func(w io.Writer) {
-		fmt.Fprintln(w, "Every member has a record: there is nothing to propose.")
-	})
+	return e.reportRecorded("member")
 }
 
 func (e *eventCommand) readRecord(word string) (consortium.Record, error) {
@@ -217,7 +261,7 @@ func (e *eventCommand) submit(ctx context.Context, text []byte) error {
 	return e.submitProposal(ctx, &e.flags, "the proposal", text)
 }
 
-// tryProposal prints the warnings of a proposal, and refuses one that could not be carried out.
+// tryProposal prints the numbers and warnings of a proposal, or refuses one that would fail.
 func (e *eventCommand) tryProposal(ctx context.Context, text []byte) error {
 	service, m, err := e.flags.connectAsMember()
 	if err != nil {
@@ -235,6 +279,11 @@ func (e *eventCommand) tryProposal(ctx context.Context, text []byte) error {
 	for _, w := range p.Warnings {
 		if w.Code == preview.QuorumLost {
 			return consortium.Refusal("nothing was proposed. Afterwards only " + escape.Line(w.Text))
+		}
+	}
+	for _, effect := range p.Effects {
+		if effect.Name == preview.NumbersEffect {
+			fmt.Fprintln(e.Err, escape.Line(effect.Text))
 		}
 	}
 	writeWarnings(e.Err, p.Warnings)

@@ -11,10 +11,17 @@ import (
 	"concordat/node/tools/roster"
 )
 
-// fetchNames returns the organisations of the members, without their nodes.
+// fetchNames returns the organisations of present and former members, with only their names.
 func fetchNames(ctx context.Context, service *client.Client) organisation.List {
 	members, _ := service.Members(ctx) // without them, ids stand alone
-	return roster.FromLists(members, nil)
+	former, _ := roster.FetchFormer(ctx, service)
+	names := roster.FromLists(members, nil)
+	for _, f := range former {
+		names = append(names, organisation.Organisation{
+			MemberID: f.MemberID, Name: f.Label() + ", " + f.Event(), Recorded: true,
+		})
+	}
+	return names
 }
 
 // formatVoter returns the short id of a member, after the name in its record.

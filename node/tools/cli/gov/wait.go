@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/governance/organisation/owners"
 	"concordat/governance/tables"
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
@@ -68,8 +67,7 @@ func (n *nodeCounts) fetchOwnedNodes(service *client.Client,
 	if err != nil {
 		return nil, err
 	}
-	members, _ := service.Members(ctx) // without them nodes go by their ids
-	names := owners.Of(roster.FromLists(members, nil))
+	names := roster.FetchOwners(ctx, service)
 	for _, node := range nodes {
 		list = append(list, ownedNode{node, names[node.Operator]})
 	}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"concordat/governance/action"
-	"concordat/governance/organisation/owners"
 	"concordat/governance/tables"
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
@@ -57,8 +56,7 @@ func fetchNodes(ctx context.Context, c *client.Client) ([]*Node, error) {
 	if err := c.GetJSON(ctx, "/node/network/lag", &lag); err != nil {
 		return nil, err
 	}
-	members, _ := c.Members(ctx) // without them nodes go by their ids
-	names := owners.Of(roster.FromLists(members, nil))
+	names := roster.FetchOwners(ctx, c)
 	var list []*Node
 	for _, row := range rows.Nodes {
 		n := row.Node

@@ -1,0 +1,167 @@
+// rotate.go has the two commands by which an organisation changes its keys, and keeps its node.
+
+package gov
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"concordat/node/client"
+	"concordat/node/client/profile"
+	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/consortium"
+	"concordat/node/tools/founding"
+	"concordat/node/tools/roster"
+)
+
+const newKeysUsage = "the folder with the new keys; to keep the member's in a vault, run `concordat init member` there first"
+
+func (a app) rotateCmd() *cobra.Command {
+	e := &eventCommand{app: a}
+	c := &cobra.Command{
+		Use:   "rotate",
+		Short: "Propose new keys for your own organisation, which keeps its node",
+		Long: "Makes a new member key, recovery key and operator key, unless their folder has them, and proposes them with your present\n" +
+			"key. By that you attest that nobody else has your present keys; for lost or stolen ones, see `concordat gov admit`.\n" +
+			"Tell the others the fingerprint. Your present keys end with the deciding vote, so run `concordat gov switch-keys --wait`.",
+		Example: "  concordat gov rotate --vote",
+		Args:    cmdutil.ExactArgs(0, "no arguments"),
+	}
+	c.Flags().StringVar(&e.newKeys, "new-keys", founding.NextKeysDir, newKeysUsage)
+	return e.complete(c, e.rotate)
+}
+
+func (e *eventCommand) rotate(ctx context.Context, service *client.Client, _ []string) error {
+	own, err := founding.OpenFolder(".", e.ProfileStore())
+	if err != nil {
+		return err
+	}
+	next, err := e.openOrMakeKeys(ctx, own.Card.Name)
+	if err != nil {
+		return err
+	}
+	text, err := consortium.Rotate(ctx, service, own.Card.MemberID(), next.Card)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(e.Err, "The new card of %s, in %s, has the fingerprint %s.\n", next.Card.Name,
+		e.newKeys, next.Card.Fingerprint())
+	if err := e.submit(ctx, text); err != nil || e.flags.dryRun {
+		return err
+	}
+	line := "concordat gov switch-keys --wait"
+	if e.newKeys != founding.NextKeysDir {
+		line += " --new-keys " + e.newKeys
+	}
+	fmt.Fprintf(e.Err, "Copy that folder to a safe place. Your present keys end with the deciding vote, so next run:\n  %s\n", line)
+	return nil
+}
+
+func (e *eventCommand) openOrMakeKeys(ctx context.Context, name string) (*founding.Folder, error) {
+	if _, err := os.Stat(filepath.Join(e.newKeys, profile.FolderFile)); errors.Is(err, fs.ErrNotExist) {
+		return founding.InitMember(ctx, e.newKeys, name, nil)
+	}
+	return founding.OpenFolder(e.newKeys, e.ProfileStore())
+}
+
+// switchCommand ends a rotation in the organisation's folder.
+type switchCommand struct {
+	app
+	service   cmdutil.ServiceFlags
+	wait      cmdutil.WaitFlags
+	newKeys   string
+	unchecked bool
+}
+
+func (a app) switchKeysCmd() *cobra.Command {
+	s := &switchCommand{app: a}
+	c := &cobra.Command{
+		Use:   "switch-keys",
+		Short: "Put the keys of an accepted `gov rotate` into your folder",
+		Long: "Checks that the service has the new keys, acknowledges its state with them, and moves them into this folder and into node/.\n" +
+			"The old ones go to a folder keys-before-ID. It may be repeated. Exit code 3 means that members have not accepted them yet.",
+		Example: "  concordat gov switch-keys --wait",
+		Args:    cmdutil.ExactArgs(0, "no arguments"),
+		RunE:    func(c *cobra.Command, _ []string) error { return s.run(c.Context()) },
+	}
+	s.service.AddFlags(c, a.Env)
+	s.wait.AddFlags(c, "members have accepted the new keys")
+	c.Flags().StringVar(&s.newKeys, "new-keys", founding.NextKeysDir, "the folder with the new keys")
+	c.Flags().BoolVar(&s.unchecked, "unchecked", false,
+		"do not ask the service: for one that stopped after the deciding vote, and waits for your node")
+	return c
+}
+
+func (s *switchCommand) run(ctx context.Context) error {
+	own, err := founding.OpenFolder(".", s.ProfileStore())
+	if err != nil {
+		return err
+	}
+	if _, err := os.Stat(filepath.Join(s.newKeys, profile.FolderFile)); err != nil {
+		return cmdutil.Usagef("%s has no new keys: `concordat gov rotate` makes them", s.newKeys)
+	}
+	next, err := founding.OpenFolder(s.newKeys, s.ProfileStore())
+	if err != nil {
+		return err
+	}
+	if !s.unchecked {
+		if err := s.acknowledge(ctx, own, next); err != nil {
+			return err
+		}
+	}
+	if err := own.SwitchKeys(next); err != nil {
+		return err
+	}
+	old := founding.OldKeysDir(own.Card.Identity)
+	result := map[string]string{"member_id": own.Card.MemberID(), "old_keys": old}
+	return s.Print(result, func(w io.Writer) {
+		fmt.Fprintf(w, "%s has its new keys, and is member %s\n\nnext:\n"+
+			"  restart `concordat up`, so that node and follower read them\n"+
+			"  take a new backup: only the old keys open earlier ones\n"+
+			"  then destroy %s/, and every other copy of the old keys\n",
+			own.Card.Name, own.Card.MemberID(), old)
+		if s.unchecked {
+			fmt.Fprintln(w, "  once the service is open: concordat gov activate")
+		}
+	})
+}
+
+// acknowledge signs the service's state with the new key, once the service has the whole card. With
+// that signature the new keys alone can later tell this ledger from another.
+func (s *switchCommand) acknowledge(ctx context.Context, own, next *founding.Folder) error {
+	p := next.Profile
+	signer := cmdutil.SignerFlags{MemberCert: p.MemberCert, MemberKey: p.MemberKey, Program: p.Signer}
+	member, err := signer.LoadMember(&s.service)
+	if err != nil {
+		return err
+	}
+	service, err := s.service.Connect()
+	if err != nil {
+		return err
+	}
+	defer service.Close()
+	return s.wait.Poll(ctx, func(ctx context.Context) error {
+		members, err := service.Members(ctx)
+		if err != nil {
+			return err
+		}
+		present := founding.Present{Organisations: roster.FromLists(members, nil)}
+		if err := present.CheckCard(next.Card.Identity); errors.As(err, new(*founding.Waiting)) {
+			return cmdutil.NotReady(errors.New("members have not accepted the new keys yet: `concordat gov show` lists the open proposals"))
+		} else if err != nil {
+			return cmdutil.Refused(err)
+		}
+		id, err := service.Activate(ctx, member)
+		if err != nil {
+			return err
+		}
+		return service.WaitCommitted(ctx, id)
+	})
+}

@@ -1,0 +1,126 @@
+package founding
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"concordat/governance/constitution"
+	"concordat/tests/e2e/founding/orgs"
+	"concordat/tests/fixture"
+	"concordat/tests/manual"
+	"concordat/tests/service"
+)
+
+// passEvent has the first voter propose, and all of them vote. It returns what the proposer read.
+func passEvent(t *testing.T, line string, voters ...*orgs.Org) string {
+	t.Helper()
+	r := voters[0].Run("concordat gov " + line + " --vote").Exits(0)
+	id := regexp.MustCompile(`(?m)^[0-9a-f]{64}`).FindString(r.Stdout)
+	for _, o := range voters[1:] {
+		awaitOutput(t, o, "concordat gov show "+id, "Open")
+		o.Run("concordat gov vote " + id).Exits(0)
+	}
+	for _, o := range voters {
+		awaitOutput(t, o, "concordat gov show "+id, "Accepted")
+	}
+	return r.Stdout + r.Stderr
+}
+
+func awaitOutput(t *testing.T, o *orgs.Org, line string, parts ...string) (out string) {
+	t.Helper()
+	service.RetryUntil(t, o.Name+": "+line, func() error {
+		r := o.Run(line)
+		out = r.Stdout + r.Stderr
+		for _, part := range parts {
+			if !strings.Contains(out, part) {
+				return fmt.Errorf("%q is not in %s", part, out)
+			}
+		}
+		return nil
+	})
+	return out
+}
+
+// Two of three rotate, who were a majority.
+func TestOrganisationsRotateTheirKeysAndKeepTheirNodes(t *testing.T) {
+	t.Parallel()
+	list, _ := orgs.Found(t)
+	alice, bob, carol := list[0], list[1], list[2]
+	nodes := alice.Run("concordat gov nodes").Exits(0).Stdout
+	bob.Run("concordat gov switch-keys").Exits(2)
+	page := manual.Read(t, "GOVERN.md").Section(t, "## Rotate your keys")
+	orgs.RunPage(t, list, page)
+	orgs.RunPage(t, list, page.Replace("# bob", "# alice", "# carol", "# bob"))
+	fixture.Equal(t, carol.Run("concordat gov nodes").Exits(0).Stdout, nodes)
+
+	for _, o := range []*orgs.Org{alice, bob} {
+		fixture.Equal(t, len(fixture.Must(filepath.Glob(o.Path("keys-before-*/*_privk.pem")))(t)), 3)
+		o.Run("concordat recover submit-share --dry-run").Exits(0)
+		o.Follower.Kill()
+		o.StartFollower()
+	}
+	out := awaitOutput(t, carol, "concordat status", "all is well", "3 of 3 alive", "2 of 3 decrypt")
+	fixture.Equal(t, strings.Contains(out, "set_certificate_authority"), false, out)
+	carol.Run("concordat gov members").Exits(0).Prints("FORMER MEMBER", "rotated")
+
+	orgs.CutPower(list)
+	for _, o := range list {
+		o.StartNode()
+		o.StartFollower()
+	}
+	awaitOutput(t, alice, "concordat status", "open", "3 of 3 alive", "Recovered:")
+}
+
+func TestLeaversAreRememberedAlsoFromBeforeAnUpgrade(t *testing.T) {
+	t.Parallel()
+	list, _ := orgs.Found(t)
+	alice, bob, carol := list[0], list[1], list[2]
+	adopt := func(files []constitution.File, voters ...*orgs.Org) {
+		text := constitution.Join(append(files, constitution.Virtual()))
+		fixture.Check(t, os.WriteFile(alice.Path("next.js"), []byte(text), 0o600))
+		passEvent(t, "new set_constitution --file next.js", voters...)
+	}
+	var forgetful []constitution.File
+	for _, f := range constitution.Files() {
+		if f.Name != "former.js" {
+			forgetful = append(forgetful, f)
+		}
+	}
+	adopt(forgetful, alice, bob)
+	fixture.Contains(t, passEvent(t, "expel carol", alice, bob),
+		"2 of 3 votes today, and would be 2 of 2", "one lost member key ends all votes")
+	adopt(constitution.Files(), alice, bob)
+
+	readmit := "concordat gov admit " + carol.Path("carol.card")
+	alice.Run(readmit).Exits(4).PrintsStderr("former member")
+	awaitOutput(t, alice, "concordat status", "gov record --former")
+	passEvent(t, "record --former", alice, bob)
+	alice.Run("concordat gov record --former").Exits(0).Prints("Every former member has a record")
+	alice.Run(readmit).Exits(4).PrintsStderr("key of carol was revoked on", "(expelled)")
+	alice.Run(readmit+" --allow-revoked carol --dry-run").Exits(0).Prints("RevokedKeyReturns")
+	alice.Run("concordat gov nodes").Exits(0).Prints("former member carol")
+	awaitOutput(t, alice, "concordat status", "carol (expelled on ", "one lost member key")
+
+	dave := orgs.New(t, "dave")[0]
+	dave.Run("concordat init member dave").Exits(0)
+	out := passEvent(t, "admit "+dave.Path("dave.card")+" --no-node", alice, bob)
+	dave.Run(regexp.MustCompile(`concordat join .*`).FindString(out)).Exits(0).Prints("you run no node")
+	dave.StartUp()
+	dave.WaitFollowing()
+	passEvent(t, "expel dave", alice, bob)
+	awaitOutput(t, alice, "concordat gov members", "dave   expelled")
+}
+
+func TestTwoFoundersAreToldWhatALostKeyCosts(t *testing.T) {
+	t.Parallel()
+	list := orgs.New(t, "alice", "bob")
+	for _, o := range list {
+		o.Run("concordat init member " + o.Name).Exits(0)
+	}
+	list[0].Run("concordat init service alice.card ../bob/bob.card --address "+list[0].Address).
+		Exits(0).PrintsStderr("one lost member key ends all votes", "ends all recoveries by shares")
+}
