@@ -1,6 +1,7 @@
 // authority.go has the certificate authority, whose key outlasts recoveries:
 //
 //	accepted proposal      writes the request: a new key and certificates; removes it: no authority
+//	... with a deadline    the authority before stays in the row, and certifies too until then
 //	opening proposal       the first service's key is certified
 //	AwaitEndorsedRecovery  members or their followers open a recovered service
 //	CertifyRecovered       in the entry that ends that recovery, its key is certified
@@ -11,8 +12,10 @@
 package governance
 
 import (
+	"crypto/x509"
 	"errors"
 	"fmt"
+	"time"
 
 	"concordat/governance/certs"
 	"concordat/governance/tables"
@@ -58,6 +61,35 @@ func checkAuthorityChange(tx *kv.Tx) error {
 	return err
 }
 
+// requestedOverlap returns the deadline that a transaction gives the present authority, if any.
+func requestedOverlap(tx *kv.Tx) (until tables.Deadline, requested bool) {
+	if _, written := tx.WriteSet().Single(tables.AuthorityOverlapTable); !written {
+		return "", false
+	}
+	row, _, _ := tables.RequestedOverlap.Get(tx) // a bad row has no deadline that passes Check
+	return row.Until, true
+}
+
+// checkAuthorityOverlap returns an error if the present authority cannot last as a proposal asks.
+func checkAuthorityOverlap(tx *kv.Tx, now time.Time) error {
+	until, _ := requestedOverlap(tx)
+	request, _, _ := tables.RequestedAuthority.Get(tx) // checkAuthorityChange refuses a bad row
+	next := certs.NewValidity(now, int(min(request.ValidityDays, MaxAuthorityDays)))
+	present, exists, err := tables.Authority.Get(tx)
+	_, inForce := tx.Map(tables.AuthorityRequestTable).Before(tables.Z8)
+	switch {
+	case err != nil:
+		return err
+	case !exists || !inForce:
+		return errors.New("there is no certificate authority that could last: propose this without until")
+	case present.Overlap(now) != nil:
+		return fmt.Errorf("two certificate authorities overlap until %s: wait for that, or end both at once by proposing this without until", present.Former.Until)
+	case until.Time().After(next.NotAfter):
+		return errors.New("the new certificate authority would expire before until: propose more validity_days")
+	}
+	return until.Check(now)
+}
+
 // updateAuthority carries out what an accepted proposal means for the authority. It runs after all
 // actions, so their order does not matter.
 func (n *Node) updateAuthority(tx *kv.Tx) error {
@@ -69,6 +101,7 @@ func (n *Node) updateAuthority(tx *kv.Tx) error {
 	case removed && tx.Map(tables.AuthorityTable).Has(tables.Z8):
 		tx.Map(tables.AuthorityTable).Delete(tables.Z8)
 		tx.Map(tables.AuthorityKeyTable).Delete(tables.Z8)
+		dropFormerKey(tx)
 	}
 	certs, ok, err := readAuthority(tx)
 	if err != nil || !ok || certs.ServiceCert != "" {
@@ -100,8 +133,16 @@ func (n *Node) makeAuthority(tx *kv.Tx) error {
 	if err != nil {
 		return err
 	}
-	cert, err := keys.AuthorityCert(n.Rand, key,
-		certs.NewValidity(n.Now(), int(request.ValidityDays)))
+	var row tables.AuthorityCerts
+	validity := certs.NewValidity(n.Now(), int(request.ValidityDays))
+	if until, overlaps := requestedOverlap(tx); overlaps {
+		row, err = n.succeedAuthority(tx, key, validity, until)
+	} else {
+		var cert []byte
+		cert, err = keys.AuthorityCert(n.Rand, key, validity)
+		row.Cert = string(cert)
+		dropFormerKey(tx)
+	}
 	if err != nil {
 		return err
 	}
@@ -110,10 +151,37 @@ func (n *Node) makeAuthority(tx *kv.Tx) error {
 		return err
 	}
 	tx.Map(tables.AuthorityKeyTable).Put(tables.Z8, private)
-	return tables.Authority.Put(tx, tables.AuthorityCerts{Cert: string(cert)})
+	return tables.Authority.Put(tx, row)
 }
 
-// certifyService writes the authority's certificate for the key of this node's service.
+// succeedAuthority makes the present authority the former one, and returns the row of the next.
+func (n *Node) succeedAuthority(tx *kv.Tx, key *keys.PrivateKey, validity keys.Validity,
+	until tables.Deadline) (row tables.AuthorityCerts, err error) {
+	present, _, errRow := tables.Authority.Get(tx)
+	former, errCert := keys.ParseCertPEM([]byte(present.Cert))
+	if err := errors.Join(errRow, errCert); err != nil {
+		return row, fmt.Errorf("reading the certificate authority: %w", err)
+	}
+	cert, link, err := keys.SuccessorCerts(n.Rand, key, validity, former,
+		until.Time().Add(tables.LinkGrace))
+	if err != nil {
+		return row, err
+	}
+	private, _ := tx.Map(tables.AuthorityKeyTable).Get(tables.Z8)
+	tx.Map(tables.AuthorityKeyTable).Put([]byte(tables.FormerAuthorityKey), private)
+	return tables.AuthorityCerts{Cert: string(cert), Former: &tables.FormerAuthority{
+		Cert: present.Cert, Link: string(link), Until: until,
+	}}, nil
+}
+
+func dropFormerKey(tx *kv.Tx) {
+	if table := tx.Map(tables.AuthorityKeyTable); table.Has([]byte(tables.FormerAuthorityKey)) {
+		table.Delete([]byte(tables.FormerAuthorityKey))
+	}
+}
+
+// certifyService writes the authority's certificate for the key of this node's service, and that of
+// the former authority while it lasts.
 func (n *Node) certifyService(tx *kv.Tx, certs tables.AuthorityCerts) error {
 	service, err := serviceCert(tx)
 	if err != nil {
@@ -122,18 +190,29 @@ func (n *Node) certifyService(tx *kv.Tx, certs tables.AuthorityCerts) error {
 	if keys.CertKeyID(service) != n.ServiceKey.ID() {
 		return actionError("The authority certifies only the key of this service.")
 	}
-	private, _ := tx.Map(tables.AuthorityKeyTable).Get(tables.Z8)
-	key, errKey := keys.ParsePrivateKeyPEM(private)
-	cert, errCert := keys.ParseCertPEM([]byte(certs.Cert))
-	if err := errors.Join(errKey, errCert); err != nil {
-		return fmt.Errorf("reading the certificate authority: %w", err)
-	}
-	certified, err := keys.CertifyService(n.Rand, service, keys.Issuer{Key: key, Cert: cert})
-	if err != nil {
+	if certs.ServiceCert, err = n.endorseService(tx, service, tables.Z8, certs.Cert); err != nil {
 		return err
 	}
-	certs.ServiceCert = string(certified)
+	if certs.Former = certs.Overlap(n.Now()); certs.Former == nil {
+		dropFormerKey(tx)
+	} else if certs.Former.ServiceCert, err = n.endorseService(tx, service,
+		[]byte(tables.FormerAuthorityKey), certs.Former.Cert); err != nil {
+		return err
+	}
 	return tables.Authority.Put(tx, certs)
+}
+
+// endorseService returns the certificate for a service by the authority whose key is in a row.
+func (n *Node) endorseService(tx *kv.Tx, service *x509.Certificate, keyRow []byte,
+	authority string) (string, error) {
+	private, _ := tx.Map(tables.AuthorityKeyTable).Get(keyRow)
+	key, errKey := keys.ParsePrivateKeyPEM(private)
+	cert, errCert := keys.ParseCertPEM([]byte(authority))
+	if err := errors.Join(errKey, errCert); err != nil {
+		return "", fmt.Errorf("reading the certificate authority: %w", err)
+	}
+	certified, err := keys.CertifyService(n.Rand, service, keys.Issuer{Key: key, Cert: cert})
+	return string(certified), err
 }
 
 // AwaitEndorsedRecovery does the same as AwaitRecovery, for an opening that a vote or the approvals

@@ -25,6 +25,9 @@ func checkWrites(tx *kv.Tx, text string, now time.Time) error {
 		for _, w := range m.Writes {
 			err := tables.ValidateRow(m.Name, w.Value)
 			if err == nil {
+				if err := checkOverlap(tx, m.Name, w.Value, now); err != nil {
+					return err
+				}
 				err = checkValidityDates(tx, m.Name, w, now)
 			} else if before, was := tx.Map(m.Name).Before(w.Key); was &&
 				tables.ValidateRow(m.Name, before) != nil {
@@ -35,6 +38,20 @@ func checkWrites(tx *kv.Tx, text string, now time.Time) error {
 					blameAction(text, err), m.Name, err)
 			}
 		}
+	}
+	return nil
+}
+
+// checkOverlap refuses an overlap of credentials that cannot begin now. So a vote that comes after
+// the deadline cuts off nobody.
+func checkOverlap(tx *kv.Tx, table string, value []byte, now time.Time) error {
+	switch table {
+	case tables.AuthorityOverlapTable:
+		return checkAuthorityOverlap(tx, now)
+	case tables.UsersOverlaps:
+		var row tables.UserOverlap
+		_ = jsondoc.Unmarshal(value, &row) // the row is valid
+		return row.Until.Check(now)
 	}
 	return nil
 }

@@ -26,6 +26,7 @@ func (n *Node) startBackgroundJobs() {
 		n.goBackground(func(ctx context.Context) { retry.Every(ctx, interval, f) })
 	}
 	n.goBackground(n.restoreStandby)
+	every(overlapPollInterval, func(context.Context) { n.certificates.serveAuthority() })
 	s := snapshots.Scheduler{
 		Ledger: r, Files: &snapshots.Files{Dir: n.opts.snapshotDirs()[0]},
 		Submit: func(tx *kv.Tx) (ledger.TxID, error) {

@@ -7,14 +7,18 @@ import (
 	"io"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
-	"concordat/ledger/receipt"
 	"concordat/node/http/server"
 )
+
+// overlapPollInterval is how often the node checks whether an overlap of authorities has ended.
+const overlapPollInterval = time.Second
 
 // certManager serves this node's certificates: the one that the service endorsed, as the ledger
 // has it, and the self-signed one, which gets the same validity.
@@ -28,18 +32,19 @@ type certManager struct {
 	options          func() (identityOptions, error)
 	servesSelfSigned bool
 	fatal            func(error)
+	now              func() time.Time
 
 	selfSigned atomic.Pointer[string] // PEM
 	// endorsed is true once a certificate by the service is committed: the service surely exists.
 	endorsed atomic.Bool
 
-	// authority follows tables.AuthorityCerts.ServiceCert, which may be of an earlier service.
+	// authority follows the row of tables.AuthorityTable, which may certify an earlier service.
 	authority certHistory
 	// chain has the parts of what Service interfaces serve. Hooks change it.
 	chain struct {
 		sync.Mutex
 		own       *tls.Certificate // nil until it is committed
-		authority string
+		authority string           // PEM, see authorityChain
 	}
 	// certified is the authority's certificate for this node's service, nil if there is none.
 	certified atomic.Pointer[x509.Certificate]
@@ -85,14 +90,27 @@ func (c *certManager) onRollback(to ledger.Seqno) {
 // commit, which opens the application: so no client finds that open without it.
 func (c *certManager) onAuthorityApplied(id ledger.TxID, w ledger.MapWrites) {
 	row, _ := ledger.WriteSet{w}.Single(tables.AuthorityTable)
-	c.authority.add(id.Seqno, []byte(receipt.AuthorityEndorsement(row)))
+	c.authority.add(id.Seqno, row)
 	c.serveAuthority()
 }
 
+// authorityChain returns what follows a node's certificate. In an overlap, clients of the former
+// authority need only the first. OpenSSL tries no second path, so it gets to the new authority by
+// the link. Go counts the link against the length of the path, and takes the last.
+func authorityChain(row []byte, now time.Time) string {
+	var certs tables.AuthorityCerts
+	_ = jsondoc.Unmarshal(row, &certs) // no row, or a bad one, certifies nothing
+	if former := certs.Overlap(now); former != nil && former.ServiceCert != "" {
+		return former.ServiceCert + former.Link + certs.ServiceCert
+	}
+	return certs.ServiceCert
+}
+
+// serveAuthority serves the chain that is due. Time alone ends an overlap, so it is also polled.
 func (c *certManager) serveAuthority() {
 	c.chain.Lock()
 	defer c.chain.Unlock()
-	if text := string(c.authority.newest()); text != c.chain.authority {
+	if text := authorityChain(c.authority.newest(), c.now()); text != c.chain.authority {
 		c.chain.authority = text
 		c.serveChainLocked()
 	}
@@ -105,18 +123,20 @@ func (c *certManager) setOwn(cert *tls.Certificate) {
 	c.serveChainLocked()
 }
 
-// serveChainLocked serves the node's certificate, and after it the authority's one for the service,
-// if that service signed the first.
+// serveChainLocked serves the node's certificate, and after it the authority's chain for the
+// service, if that service signed the first.
 func (c *certManager) serveChainLocked() {
 	if c.chain.own == nil {
 		return
 	}
 	served := *c.chain.own
-	certified, err := keys.ParseCertPEM([]byte(c.chain.authority))
-	if err == nil && served.Leaf.CheckSignatureFrom(certified) == nil {
-		served.Certificate = [][]byte{served.Leaf.Raw, certified.Raw}
-	} else {
-		certified = nil
+	var certified *x509.Certificate
+	chain, err := keys.ParseCertsPEM([]byte(c.chain.authority))
+	if err == nil && served.Leaf.CheckSignatureFrom(chain[0]) == nil {
+		certified, served.Certificate = chain[0], [][]byte{served.Leaf.Raw}
+		for _, cert := range chain {
+			served.Certificate = append(served.Certificate, cert.Raw)
+		}
 	}
 	c.certified.Store(certified)
 	c.server.SetServiceCertificate(&served)

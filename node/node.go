@@ -225,7 +225,7 @@ func (n *Node) initComponents() (err error) {
 		options: func() (identityOptions, error) {
 			return n.opts.identityOptions(n.rpc.Hosts())
 		},
-		servesSelfSigned: n.rpc.ServesSelfSigned(), fatal: n.reportFatal,
+		servesSelfSigned: n.rpc.ServesSelfSigned(), fatal: n.reportFatal, now: n.opts.Now,
 	}
 	n.archive = n.openArchive()
 	if n.cluster, err = cluster.New(n.clusterConfig()); err != nil {

@@ -63,7 +63,7 @@ func newRenewalFixture(t *testing.T) *renewalFixture {
 	}))(t)
 	t.Cleanup(func() { _ = f.cluster.Close() })
 	f.certificates = &certManager{
-		id: id, signer: f.signer, server: f.server, random: rand.Reader,
+		id: id, signer: f.signer, server: f.server, random: rand.Reader, now: time.Now,
 		options: func() (identityOptions, error) { return f.opts.identityOptions(nil) },
 		fatal:   func(err error) { t.Error(err) },
 	}

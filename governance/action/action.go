@@ -99,7 +99,7 @@ const (
 	Switch      Kind = "switch" // true or false
 	Hex         Kind = "hex"    // digits, in lower case
 	ID          Kind = "id"     // of a member, user or node
-	Time        Kind = "time"   // today if left out
+	Time        Kind = "time"   // today if it is required and left out
 	List        Kind = "list"   // of texts
 	HexList     Kind = "hexlist"
 	Data        Kind = "data"        // an object of any content, such as role=teller

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -128,6 +129,9 @@ func (f *Field) formatRange() string {
 	return fmt.Sprintf("a whole number from %d to %d", f.Min, f.Max)
 }
 
+// deadlineForm is the only form of an optional time. CCF's required ones have many.
+var deadlineForm = regexp.MustCompile(`^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(Z|[+-]\d\d:\d\d)$`)
+
 func (f *Field) checkText(s string) string {
 	valid := false
 	switch f.Kind {
@@ -142,7 +146,7 @@ func (f *Field) checkText(s string) string {
 	case ID:
 		valid = isHex(PlainID(s), idDigits)
 	case Time:
-		valid = s != ""
+		valid = s != "" && f.Required || deadlineForm.MatchString(s)
 	case Certificate, Identity:
 		if _, err := keys.ParseCertPEM([]byte(s)); err != nil {
 			return err.Error()

@@ -98,10 +98,11 @@ var actionTable = []Action{
 		Name: "renew_user", Topic: People,
 		About:         "Replace a user's certificate, and keep the account",
 		titleTemplate: "Renew user {user_id}",
-		template:      "Gives the account and the data of user {user_id} to the holder of {cert}. The certificate before stops working.",
+		template:      "Gives the account and the data of user {user_id} to the holder of {cert}. The certificate before stops working[ when the new one is first used, or at {until}].",
 		Fields: []Field{
 			userID,
 			{Name: "cert", Kind: Certificate, Required: true, Example: "carol_cert.pem", About: "the user's new certificate"},
+			{Name: "until", Kind: Time, Example: "2027-01-31", About: "the old certificate lasts until the new one is used, or until this day, time or period from now, as 30d; if left out, it ends at once"},
 		},
 		Subject:      Subject{Noun: "user"},
 		saysIfExists: true,
@@ -405,9 +406,10 @@ var actionTable = []Action{
 		Name: "set_certificate_authority", Topic: Certificates,
 		About:         "Make or replace the certificate authority, which outlasts recoveries",
 		titleTemplate: "Make a new certificate authority",
-		template:      "Makes a new certificate authority[ for {validity_days} days], in place of any present one: clients that trust it need nothing new after a recovery.",
+		template:      "Makes a new certificate authority[ for {validity_days} days], in place of any present one: clients that trust it need nothing new after a recovery.[ The present one lasts beside it until {until}.]",
 		Fields: []Field{
 			{Name: "validity_days", Flag: "days", Kind: Number, Min: 1, Max: 36500, Default: "3650", Example: "3650", About: "how many days the authority's certificate is valid"},
+			{Name: "until", Kind: Time, Example: "2027-01-31", About: "clients of the present authority can connect until this day, time or period from now, as 30d; if left out, they are cut off at once"},
 		},
 	},
 	{

@@ -29,6 +29,8 @@ var fixes = []Fix{
 	{"organisations.js", "a recovery threshold of more than half stays so", []string{"followThreshold", "checkThreshold(args.recovery_threshold)"}},
 	{"organisations.js", "a member without a node is admitted and expelled like any other", []string{"no_node", "findOperator(member)"}},
 	{"organisations.js", "the service remembers why a member left", []string{"recordReason"}},
+	{"recovery.js", "a certificate authority can last beside the next", []string{"checkOverlap", "requestOverlap"}},
+	{"accounts.js", "a user's certificate can last beside the next", []string{"checkOverlap", "endOverlap", "cert, until", `write("overlaps"`}},
 	{"models.js", "models may use concordat-onnx/2", []string{`"concordat-onnx/2"`}},
 	{"upgrade.js", "members choose how long an upgrade's trial lasts", []string{"trial_days", "MAX_TRIAL_DAYS"}},
 }

@@ -55,6 +55,8 @@ var all = []Feature{
 	{"concordat.events", Release4, rowContains(tables.ModulesTable, "concordat.events")},
 
 	{"signed_target", "0.5.0", endpointHas("signed_target")},
+	{"authority_overlap", "0.5.0", hasRows(tables.AuthorityOverlapTable)},
+	{"user_overlap", "0.5.0", hasRows(tables.UsersOverlaps)},
 }
 
 // Used returns the names of the features that a state uses.

@@ -123,7 +123,10 @@ func (x *entryCheck) describeRecoveryRules() (list []string) {
 	_, existed := x.rowBefore(tables.AuthorityRequestTable, ledger.SingleKey)
 	_, exists := x.rowAfter(tables.AuthorityRequestTable, ledger.SingleKey)
 	_, written := x.writtenRow(tables.AuthorityRequestTable, ledger.SingleKey)
+	_, overlaps := x.writtenRow(tables.AuthorityOverlapTable, ledger.SingleKey)
 	switch {
+	case written && overlaps:
+		list = append(list, "a new certificate authority was announced")
 	case written:
 		list = append(list, "the certificate authority was "+ifElse(existed, "replaced", "made"))
 	case existed && !exists:

@@ -17,7 +17,7 @@ var voteOnlyTables = []string{
 	tables.JSRuntimeOptions, tables.CACertBundlesTable,
 	tables.JWTIssuersTable, tables.CertificateRenewal, tables.ModelsTable, tables.RootRecording,
 	tables.NodesReplacement, tables.RecoveryApproval, tables.AuthorityRequestTable,
-	tables.BuiltinAppTable,
+	tables.BuiltinAppTable, tables.AuthorityOverlapTable,
 }
 
 // voteOrRecoveryTables are the tables that the entry that recovers a service may write too.
@@ -33,6 +33,7 @@ func (x *entryCheck) checkAuthority() {
 	if x.accepted || x.id.Seqno == 1 {
 		return
 	}
+	x.checkUserOverlaps()
 	endsUpgrade := x.checkUpgradeEnd()
 	if endsUpgrade {
 		return

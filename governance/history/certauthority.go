@@ -2,6 +2,7 @@ package history
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/x509"
 	"fmt"
 	"slices"
@@ -76,14 +77,42 @@ func (x *entryCheck) certAuthorityViolation(r *rowChange) string {
 	}
 	why := ""
 	if requested && x.accepted {
-		why = x.newAuthorityViolation(authority)
+		why = cmp.Or(x.newAuthorityViolation(authority), x.overlapViolation(now.Former, authority))
 	} else {
 		why = x.certificationViolation(&now)
 	}
-	if why != "" {
-		return why
+	if why == "" && now.Former != nil {
+		former, _ := keys.ParseCertPEM([]byte(now.Former.Cert)) // nil certifies nothing
+		why = x.endorsementViolation(now.Former.ServiceCert, former)
 	}
-	return x.endorsementViolation(now.ServiceCert, authority)
+	return cmp.Or(why, x.endorsementViolation(now.ServiceCert, authority))
+}
+
+// overlapViolation compares what lasts beside a new authority with what the proposal asks for.
+func (x *entryCheck) overlapViolation(former *tables.FormerAuthority,
+	authority *x509.Certificate) string {
+	if former == nil {
+		return "" // a shorter overlap gives nobody more power
+	}
+	var request tables.OverlapRequest
+	x.decodeWrittenCell(tables.AuthorityOverlapTable, &request)
+	before, _, _ := tables.Authority.Get(x.tx) // reported when it was written
+	if former.Cert != before.Cert || former.Until != request.Until || request.Until == "" {
+		return "members did not vote for this overlap"
+	}
+	link, err := keys.ParseCertPEM([]byte(former.Link))
+	if err != nil || link.CheckSignatureFrom(authority) != nil ||
+		keys.CertKeyID(link) != certKeyID(former.Cert) ||
+		link.NotAfter.After(former.Until.Time().Add(tables.LinkGrace)) {
+		return "its link is not one for the former authority and the overlap"
+	}
+	return ""
+}
+
+// keepsOverlap reports whether a former authority is gone, or differs only in what it certifies.
+func keepsOverlap(before, now *tables.FormerAuthority) bool {
+	return now == nil || before != nil &&
+		equalIgnoring(*before, *now, func(f *tables.FormerAuthority) { f.ServiceCert = "" })
 }
 
 // newAuthorityViolation compares a new authority with the one that the proposal asks for.
@@ -110,6 +139,8 @@ func (x *entryCheck) certificationViolation(now *tables.AuthorityCerts) string {
 	switch {
 	case before.Cert != now.Cert || !inForce:
 		return "no proposal asks for this one"
+	case !keepsOverlap(before.Former, now.Former):
+		return "members did not vote for this overlap"
 	case x.accepted && before.ServiceCert == "":
 		return ""
 	case x.statusBefore() != tables.ServiceWaiting || service.Status != tables.ServiceOpen:
@@ -162,6 +193,9 @@ func (x *entryCheck) describeCertAuthority(r *rowChange) {
 	if before.Cert != now.Cert {
 		x.addEffect("the certificate authority is %s: %s", r.chooseVerb("made", "replaced", ""),
 			formatCertificate(now.Cert))
+		if now.Former != nil {
+			x.addEffect("the certificate authority before lasts until %s", now.Former.Until)
+		}
 	}
 	if now.ServiceCert != "" {
 		x.addEffect("the certificate authority certifies service %s",

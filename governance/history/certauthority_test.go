@@ -70,6 +70,19 @@ func TestForgedCertAuthority(t *testing.T) {
 			voteOnAuthority(w, vote, withRow(newAuthorityRow(t, 3650,
 				string(w.people["alice"].cert))))
 		},
+		"did not vote for this overlap": func(t *testing.T, w *world) {
+			voteOnAuthority(w, vote, func(ws ledger.WriteSet) ledger.WriteSet {
+				var certs tables.AuthorityCerts
+				row, _ := ws.Single(tables.AuthorityTable)
+				fixture.Check(t, jsondoc.Unmarshal(row, &certs))
+				certs.Former = &tables.FormerAuthority{Until: "2099-01-01T00:00:00Z"}
+				return withRow(fixture.Must(jsondoc.Marshal(certs))(t))(ws)
+			})
+		},
+		"users.overlaps changes, but no proposal": func(t *testing.T, w *world) {
+			w.append(set(nil, tables.UsersOverlaps, "account",
+				fixture.Must(jsondoc.Marshal(tables.UserOverlap{}))(t)))
+		},
 		"neither a vote nor approvals begin it": func(_ *testing.T, w *world) {
 			awaitRecovery(w, governance.AwaitEndorsedRecovery)
 		},

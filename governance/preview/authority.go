@@ -18,7 +18,7 @@ func (r *dryRun) checkAuthority(after *stateSummary) {
 	case requested && !existed:
 		r.addEffect(name, "The service would make a certificate authority. Clients that trust it need no new certificate after a recovery.")
 	case requested:
-		r.warn(AuthorityEnds, "A new certificate authority would replace the present one: clients and followers that trust ca_cert.pem could not connect until they have the new file.")
+		r.warnOfNewAuthority()
 		if r.removesShareHolder(after) {
 			r.warn(AuthorityExposed, "The key of the new certificate authority would be written under the old ledger secret, which removed members can open with enough old shares. Vote for set_certificate_authority afterwards instead.")
 		}
@@ -27,6 +27,20 @@ func (r *dryRun) checkAuthority(after *stateSummary) {
 		r.warn(AuthorityEnds, "The certificate authority would be removed: clients and followers that trust ca_cert.pem could not connect until they have service_cert.pem.")
 	default:
 		r.warnOfAuthorityHolders(after)
+	}
+}
+
+// warnOfNewAuthority says who is cut off when.
+func (r *dryRun) warnOfNewAuthority() {
+	if _, overlaps := r.Tx.WriteSet().Single(tables.AuthorityOverlapTable); overlaps {
+		row, _, _ := tables.RequestedOverlap.Get(r.Tx) // the proposal fails with a bad row
+		r.addEffect("certificateAuthority", "The service would announce a new certificate authority. Clients of either one could connect until "+row.Until.String()+".")
+		r.warn(AuthorityEnds, "At %s, clients and pins that have only the present ca_cert.pem would be cut off; followers update their own. Until then, whoever can open the present key could still pose as the service.", row.Until)
+		return
+	}
+	r.warn(AuthorityEnds, "A new certificate authority would replace the present one: clients and followers that trust ca_cert.pem could not connect until they have the new file.")
+	if row, _, _ := tables.Authority.Get(r.Tx); row.Overlap(r.nodes.Now) != nil {
+		r.warn(AuthorityEnds, "The overlap until %s would end at once: clients of the announced authority would be cut off too.", row.Former.Until)
 	}
 }
 

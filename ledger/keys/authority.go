@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/x509"
 	"io"
+	"time"
 )
 
 // The profiles of a certificate authority. No certificate that a service or a node makes has one of
@@ -19,7 +20,7 @@ var (
 )
 
 // AuthorityCert makes the self-signed certificate of a certificate authority. Its name has a part
-// of the key's id, so that it differs from that of every service and of every other authority.
+// of the key's id, so that it differs from that of every service and of every unrelated authority.
 func AuthorityCert(random io.Reader, key *PrivateKey, w Validity) ([]byte, error) {
 	name, err := ParseSubject("CN=Concordat Authority " + key.ID()[:16])
 	if err != nil {
@@ -29,6 +30,27 @@ func AuthorityCert(random io.Reader, key *PrivateKey, w Validity) ([]byte, error
 		subject: name, issuer: name, key: key.Public(), signer: key, ca: authorityProfile,
 		window: w,
 	})
+}
+
+// SuccessorCerts makes the certificate of an authority that takes over from a former one, and its
+// link: a certificate for the former key, by the new one. Both have the former name, as in RFC
+// 4210, section 4.4, so the link does not count towards the length of a path.
+func SuccessorCerts(random io.Reader, key *PrivateKey, w Validity, former *x509.Certificate,
+	linkEnd time.Time) (cert, link []byte, err error) {
+	formerKey, err := CertKey(former)
+	if err != nil {
+		return nil, nil, err
+	}
+	template := certTemplate{
+		subject: former.RawSubject, issuer: former.RawSubject, key: key.Public(), signer: key,
+		ca: authorityProfile, window: w,
+	}
+	if cert, err = issueCertPEM(random, template); err != nil {
+		return nil, nil, err
+	}
+	template.key, template.window.NotAfter = formerKey, linkEnd
+	link, err = issueCertPEM(random, template)
+	return cert, link, err
 }
 
 // CertifyService signs the key and name of a service with the key of its authority. The certificate
@@ -61,11 +83,13 @@ func IsCertifiedBy(cert, authority *x509.Certificate) bool {
 		cert.CheckSignatureFrom(authority) == nil
 }
 
-// CertifiedService returns the certificate in a PEM text if IsCertifiedBy holds, and otherwise nil.
+// CertifiedService returns the first certificate in a PEM text for which IsCertifiedBy holds, and
+// otherwise nil.
 func CertifiedService(text []byte, authority *x509.Certificate) *x509.Certificate {
-	cert, err := ParseCertPEM(text)
-	if err != nil || !IsCertifiedBy(cert, authority) {
-		return nil
+	for _, one := range SplitCertsPEM(text) {
+		if cert, err := ParseCertPEM(one); err == nil && IsCertifiedBy(cert, authority) {
+			return cert
+		}
 	}
-	return cert
+	return nil
 }

@@ -1,6 +1,7 @@
 package receipt
 
 import (
+	"bytes"
 	"crypto/x509"
 	"fmt"
 
@@ -13,14 +14,16 @@ import (
 const AuthorityTable = "public:ccf.internal.concordat.certificate_authority"
 
 // AuthorityEndorsement returns the authority's certificate for the key of a service from a row of
-// AuthorityTable, as PEM, or "". It is not verified.
+// AuthorityTable, as PEM, or "". After an overlap began, that of the former authority follows it.
+// Neither is verified.
 func AuthorityEndorsement(row []byte) string {
 	doc, err := jsondoc.Parse(row)
 	if err != nil {
 		return ""
 	}
 	text, _ := doc.Get("service_cert").Str()
-	return text
+	former, _ := doc.Get("former").Get("service_cert").Str()
+	return text + former
 }
 
 // resolveService returns the certificate of the service that must vouch for a receipt. That is the
@@ -39,10 +42,14 @@ func (o *Options) resolveService(trusted *x509.Certificate,
 	}
 	return service, o.Memory.verifyOnce(keys.CacheKey([]byte(AuthorityTable), trusted.Raw,
 		service.Raw), func() error {
-		if !keys.IsCertifiedBy(service, trusted) {
-			return fmt.Errorf("%w: this authority has not certified its service", ErrInvalid)
+		if keys.IsCertifiedBy(service, trusted) {
+			return nil
 		}
-		return nil
+		hint := ""
+		if bytes.Equal(service.RawIssuer, trusted.RawSubject) {
+			hint = ": if members have changed the authority, use the one of the receipt's time, such as former_ca_cert.pem, or fetch the receipt again after the overlap"
+		}
+		return fmt.Errorf("%w: this authority has not certified its service%s", ErrInvalid, hint)
 	})
 }
 

@@ -30,8 +30,8 @@ func (s *Snapshot) resolveService(trustedPEM []byte) ([]byte, error) {
 	if !keys.IsAuthority(trusted) {
 		return trustedPEM, nil
 	}
-	if text := s.authorityEndorsement(); keys.CertifiedService(text, trusted) != nil {
-		return text, nil
+	if service := keys.CertifiedService(s.authorityEndorsement(), trusted); service != nil {
+		return keys.CertPEM(service.Raw), nil
 	}
 	return nil, fmt.Errorf("%w: it names no service that this authority certified", ErrInvalid)
 }

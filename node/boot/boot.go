@@ -131,7 +131,7 @@ func (b *Boot) Answer() Answer {
 	if a.isSuccessor() && b.cfg.Node.VouchesForOrigin() {
 		evidence, _ := attest.MarshalExtension(b.cfg.Evidence) // the channels have it already
 		authority, _, _ := tables.Authority.Get(tx)            // without it fewer nodes join
-		a.Offer = &Offer{Evidence: evidence, Endorsement: authority.ServiceCert}
+		a.Offer = &Offer{Evidence: evidence, Endorsement: authority.Endorsements(b.cfg.Now())}
 	}
 	return a
 }

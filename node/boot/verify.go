@@ -75,10 +75,7 @@ func (t *trust) verifyOffer(r *response) error {
 	if err := membership.CheckPolicy(tx, claims, r.chain[0].RawSubjectPublicKeyInfo); err != nil {
 		return fmt.Errorf("the ledger here does not accept that node (%w), so this one joins once the service is open", err)
 	}
-	var endorsements []*x509.Certificate
-	if e, err := keys.ParseCertPEM([]byte(r.Offer.Endorsement)); err == nil {
-		endorsements = append(endorsements, e)
-	}
+	endorsements, _ := keys.ParseCertsPEM([]byte(r.Offer.Endorsement)) // none after an error
 	if !t.knows(r.Position.Service, endorsements) {
 		return errors.New("put the certificate of the service that it continues at command.service_certificate_file")
 	}

@@ -10,13 +10,25 @@ import (
 	"concordat/ledger/keys"
 )
 
+// authorityView is a part of GET /node/network.
+type authorityView struct {
+	Cert        string `json:"service_certificate"`
+	Authority   string `json:"ca_certificate"`
+	Endorsement string `json:"ca_endorsement"`
+	Announced   struct {
+		Endorsement string `json:"ca_endorsement"`
+	} `json:"announced_authority"`
+}
+
+// certifiedBy returns what an authority has certified by this answer, or nil.
+func (v *authorityView) certifiedBy(authority *x509.Certificate) *x509.Certificate {
+	return keys.CertifiedService([]byte(v.Endorsement+v.Announced.Endorsement), authority)
+}
+
 // ServiceCertificate fetches the present certificate of the service, as PEM. Its key is that of a
 // certificate that the client trusts, or one that a trusted authority certified.
 func (c *Client) ServiceCertificate(ctx context.Context) ([]byte, error) {
-	var network struct {
-		Cert        string `json:"service_certificate"`
-		Endorsement string `json:"ca_endorsement"`
-	}
+	var network authorityView
 	if err := c.GetJSON(ctx, "/node/network", &network); err != nil {
 		return nil, err
 	}
@@ -26,7 +38,7 @@ func (c *Client) ServiceCertificate(ctx context.Context) ([]byte, error) {
 	}
 	for _, trusted := range parseCerts(c.cert) {
 		if keys.IsAuthority(trusted) {
-			trusted = keys.CertifiedService([]byte(network.Endorsement), trusted)
+			trusted = network.certifiedBy(trusted)
 		}
 		if trusted != nil && keys.CertKeyID(trusted) == keys.CertKeyID(service) {
 			return []byte(network.Cert), nil
@@ -36,23 +48,23 @@ func (c *Client) ServiceCertificate(ctx context.Context) ([]byte, error) {
 }
 
 // AuthorityCertificate fetches the certificate of the authority that has certified the service, as
-// PEM; nil if there is none. It is as trustworthy as the node that answers.
+// PEM; nil if there is none. While two authorities overlap it has both. It is as trustworthy as the
+// node that answers.
 func (c *Client) AuthorityCertificate(ctx context.Context) ([]byte, error) {
-	var network struct {
-		Cert        string `json:"service_certificate"`
-		Authority   string `json:"ca_certificate"`
-		Endorsement string `json:"ca_endorsement"`
-	}
+	var network authorityView
 	if err := c.GetJSON(ctx, "/node/network", &network); err != nil {
 		return nil, err
 	}
-	service, _ := keys.ParseCertPEM([]byte(network.Cert)) // each is nil after an error
-	authority, _ := keys.ParseCertPEM([]byte(network.Authority))
-	certified := keys.CertifiedService([]byte(network.Endorsement), authority)
-	if service == nil || certified == nil || keys.CertKeyID(certified) != keys.CertKeyID(service) {
-		return nil, nil
+	service, _ := keys.ParseCertPEM([]byte(network.Cert)) // nil after an error
+	var text []byte
+	for _, authority := range parseCerts([]byte(network.Authority)) {
+		certified := network.certifiedBy(authority)
+		if service != nil && certified != nil &&
+			keys.CertKeyID(certified) == keys.CertKeyID(service) {
+			text = append(text, keys.CertPEM(authority.Raw)...)
+		}
 	}
-	return keys.CertPEM(authority.Raw), nil
+	return text, nil
 }
 
 // parseCerts returns the certificates in a PEM file, as CertPool.AppendCertsFromPEM reads it.

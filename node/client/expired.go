@@ -9,6 +9,9 @@ import (
 	"concordat/ledger/keys"
 )
 
+// maxChain is the most certificates that a node sends: while two authorities overlap.
+const maxChain = 4
+
 // expiredCertDialer connects to nodes whose certificate has expired. A certificate can only be
 // renewed through a node, and the only node may have such a certificate. The service's key must
 // have signed it, and key and name must be right as always.
@@ -46,8 +49,10 @@ func (d *expiredCertDialer) verifyIgnoringExpiry(chain []*x509.Certificate, host
 		return err
 	}
 	for _, service := range d.services {
-		if len(chain) > 1 && keys.IsCertifiedBy(chain[1], service) {
-			service = chain[1]
+		for _, endorsement := range chain[1:min(len(chain), maxChain)] {
+			if keys.IsCertifiedBy(endorsement, service) {
+				service = endorsement
+			}
 		}
 		if !keys.IsAuthority(service) && node.CheckSignatureFrom(service) == nil {
 			return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"time"
 )
 
 // MemberInfo is a member, as the service lists it.
@@ -37,6 +38,14 @@ type UserInfo struct {
 	Data json.RawMessage `json:"userData"`
 	// Account is the id of the first certificate of a user who has another one now, or else "".
 	Account string `json:"account,omitempty"`
+	// Former is the certificate before, if members let it last and the present one is still unused.
+	Former *FormerCertificate `json:"formerCertificate,omitempty"`
+}
+
+// FormerCertificate is a user's replaced certificate, which the service accepts before Until.
+type FormerCertificate struct {
+	ID    string    `json:"id"`
+	Until time.Time `json:"until"`
 }
 
 // Users returns the users of the service.

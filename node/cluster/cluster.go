@@ -127,12 +127,14 @@ type Cluster struct {
 	pendingNodes membership.PendingNodes // when these nodes were last heard of
 	reach        membership.Reachability // whether they answer at their addresses
 	// since when this node knows that their retirement is complete
-	retired  membership.PendingNodes
-	contact  contactTracker
-	refusals refusalTracker
-	cosigner *cosigning.Collector
-	retirer  *membership.Retirer  // set before there is a ledger
-	replacer *membership.Replacer // likewise
+	retired membership.PendingNodes
+	// the ids of users' new certificates whose use has yet to end the former ones
+	usedSuccessors sync.Map
+	contact        contactTracker
+	refusals       refusalTracker
+	cosigner       *cosigning.Collector
+	retirer        *membership.Retirer  // set before there is a ledger
+	replacer       *membership.Replacer // likewise
 	// in which it was the primary at the last signature; owner: commit hooks
 	primaryView ledger.View
 	parts       Backends // set before other nodes can connect
@@ -256,6 +258,7 @@ func (c *Cluster) Run(ctx context.Context) {
 	var work sync.WaitGroup
 	for _, f := range []func(context.Context){
 		c.retirer.Run, c.replacer.Run, c.monitorContact, c.probeWhileIsolated, c.pruneRetired,
+		c.endUsedOverlaps,
 	} {
 		work.Go(func() { f(ctx) })
 	}

@@ -31,9 +31,10 @@ func (s peerServer) streamHandlers() map[peer.Kind]peer.Handler {
 		peer.KindFreeSpace:    s.handleFreeSpace,
 		peer.KindLedgerReport: s.handleLedgerReport, peer.KindTokenKeys: s.handleTokenKeys,
 		peer.KindModel: s.handleModel, peer.KindHasModel: s.handleHasModel,
-		peer.KindStorage:   s.handleStorage,
-		peer.KindReadiness: s.handleReadiness,
-		peer.KindClock:     s.handleClock,
+		peer.KindStorage:       s.handleStorage,
+		peer.KindReadiness:     s.handleReadiness,
+		peer.KindClock:         s.handleClock,
+		peer.KindSuccessorUsed: s.handleSuccessorUsed,
 	}
 }
 

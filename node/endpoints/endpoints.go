@@ -140,7 +140,7 @@ func New(c Config) (*Set, error) {
 		Store: s.models, History: c.History, Index: c.Index, Random: c.Random, Program: c.Version,
 		Slow: 2 * c.Settings.Models.Timeout.Duration,
 	}
-	policies := policy.Set{Now: c.Now}
+	policies := policy.Set{Now: c.Now, OnSuccessorUsed: c.Cluster.NoteSuccessorUsed}
 	s.TokenKeys = jwks.New(jwks.Config{
 		Interval: c.KeyRefreshInterval, Now: c.Now, Log: c.Log,
 		NotifyPrimary: c.Cluster.RequestTokenKeys,
@@ -186,7 +186,8 @@ func (s *Set) RegisterHooks(state *kv.Store) {
 	state.OnRollback(s.proposals.RolledBack)
 	s.models.RegisterHooks(state)
 	s.Scheduler.RegisterHooks(state)
-	s.RegisterEventHooks(state, tables.UsersCerts, tables.MembersCerts, tables.JWTKeysTable)
+	s.RegisterEventHooks(state, tables.UsersCerts, tables.UsersOverlaps, tables.MembersCerts,
+		tables.JWTKeysTable)
 	s.builtin.registerHooks(state)
 	state.OnCommit(tables.EndpointsTable, func(ledger.TxID, ledger.MapWrites) {
 		s.app.NotifyDeployed()

@@ -113,8 +113,8 @@ func (v *Version) admitsCaller(tx *kv.Tx, c Caller) bool {
 	}
 	id := certID(c.Identity)
 	return v.Callers.Anyone ||
-		allowsID(v.Callers.Users, id) && isUser(tx, id) ||
-		namesRenewedUser(tx, v.Callers.Users, id) ||
+		allowsID(v.Callers.Users, id) && isUser(tx, c.Identity) ||
+		namesRenewedUser(tx, v.Callers.Users, c.Identity) ||
 		allowsID(v.Callers.Members, id) && isMember(tx, id) ||
 		hasMatchingToken(c.Identity, v.Callers.Tokens) ||
 		c.Auditor && v.Audits(tx, c.Identity)
@@ -123,20 +123,21 @@ func (v *Version) admitsCaller(tx *kv.Tx, c Caller) bool {
 // Audits reports whether a caller is one of the version's auditors.
 func (v *Version) Audits(tx *kv.Tx, who *frontend.Identity) bool {
 	id := certID(who)
-	return slices.Contains(v.Auditors, id) && (isUser(tx, id) || isMember(tx, id)) ||
-		namesRenewedUser(tx, v.Auditors, id)
+	return slices.Contains(v.Auditors, id) && (isUser(tx, who) || isMember(tx, id)) ||
+		namesRenewedUser(tx, v.Auditors, who)
 }
 
 // allowsUploadBy reports whether a caller may upload the version's file.
 func (v *Version) allowsUploadBy(tx *kv.Tx, who *frontend.Identity) bool {
 	id := certID(who)
-	return isMember(tx, id) || id == v.Owner && isUser(tx, id) ||
-		namesRenewedUser(tx, []string{v.Owner}, id)
+	return isMember(tx, id) || id == v.Owner && isUser(tx, who) ||
+		namesRenewedUser(tx, []string{v.Owner}, who)
 }
 
 // namesRenewedUser reports whether a list has the id of another certificate of a user's account.
-func namesRenewedUser(tx *kv.Tx, ids []string, id string) bool {
-	if id == "" || !tables.HasRenewed(tx, id) || !isUser(tx, id) {
+func namesRenewedUser(tx *kv.Tx, ids []string, who *frontend.Identity) bool {
+	id := certID(who)
+	if id == "" || !tables.HasRenewed(tx, id) || !isUser(tx, who) {
 		return false
 	}
 	account := tables.AccountOf(tx, id)
@@ -157,7 +158,16 @@ func allowsID(ids []string, id string) bool {
 	return slices.Contains(ids, id) || slices.Contains(ids, tables.Everyone)
 }
 
-func isUser(tx *kv.Tx, id string) bool { return id != "" && tables.UserCerts.Has(tx, id) }
+// isUser reports whether a caller has a user's present certificate, or the former one of an
+// overlap. Only the policy for users checks the deadline of that.
+func isUser(tx *kv.Tx, who *frontend.Identity) bool {
+	id := certID(who)
+	if id == "" || tables.UserCerts.Has(tx, id) {
+		return id != ""
+	}
+	_, overlaps := tables.FindOverlap(tx, id)
+	return overlaps && who.Policy == "user_cert"
+}
 
 func isMember(tx *kv.Tx, id string) bool {
 	m, ok, err := tables.Members.Get(tx, id)

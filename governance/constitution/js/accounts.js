@@ -57,6 +57,26 @@
     }
   };
 
+  /** @type {(until: unknown) => void} */
+  const checkOverlap = (until) => {
+    const form = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(Z|[+-]\d\d:\d\d)$/;
+    if (until !== undefined && (typeof until !== "string" || !form.test(until))) {
+      throw new Error("until must be a time, as 2026-01-31T12:00:00Z");
+    }
+  };
+
+  /**
+   * Ends the certificate that lasts beside the account's present one, and tells if there was one.
+   * @type {(account: string) => boolean}
+   */
+  const endOverlap = (account) => {
+    const found = read("overlaps", account) !== undefined;
+    if (found) {
+      table("overlaps").delete(host().strToBuf(account));
+    }
+    return found;
+  };
+
   const setUser = actions.get("set_user");
   const removeUser = actions.get("remove_user");
 
@@ -65,7 +85,8 @@
     if (setUser === undefined || removeUser === undefined) {
       throw new Error("this constitution lacks set_user or remove_user");
     }
-    const { user_id, cert, ...others } = args ?? {};
+    const { user_id, cert, until, ...others } = args ?? {};
+    checkOverlap(until);
     for (const name of Object.keys(others)) {
       throw new Error(`there is no argument ${name}`);
     }
@@ -87,12 +108,15 @@
   };
 
   /** @type {Action["apply"]} */
-  const renew = ({ user_id, cert } = {}, proposalId) => {
+  const renew = ({ user_id, cert, until } = {}, proposalId) => {
     const oldId = currentId(plainId(user_id));
     const newId = certId(cert);
     const account = accountOf(oldId);
     if (!isUser(oldId)) {
       throw new Error(`There is no user ${user_id}: add one with set_user`);
+    }
+    if (endOverlap(account) && newId === oldId && until === undefined) {
+      return; // the renewal is repeated, to end the former certificate at once
     }
     if (isUser(newId)) {
       throw new Error(`Certificate ${newId} is a user already: remove it, or make a new one`);
@@ -102,6 +126,10 @@
     }
     if (accountOf(newId) !== account && hasOwnRights(newId)) {
       throw new Error(`Certificate ${newId} is a member's, or a model names it: make a new one`);
+    }
+    if (until !== undefined) {
+      const former = { id: oldId, cert: read("certs", oldId), successor: newId, until };
+      write("overlaps", account, JSON.stringify(former));
     }
     const info = read("info", oldId); // as text, which keeps long integers
     removeUser?.apply({ user_id: oldId }, proposalId);
@@ -156,6 +184,9 @@
       override(name, action, (args, proposalId) => {
         const id = plainId(args?.user_id);
         const user_id = currentId(id);
+        if (name === "remove_user") {
+          endOverlap(accountOf(user_id));
+        }
         action.apply(user_id === id ? args : { ...args, user_id }, proposalId);
       });
     }

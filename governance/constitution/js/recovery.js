@@ -35,12 +35,31 @@
     new Action(checkNone, () => rule().delete(getSingletonKvKey())),
   );
 
+  /** @type {(until: unknown) => void} */
+  const checkOverlap = (until) => {
+    const form = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(Z|[+-]\d\d:\d\d)$/;
+    if (until !== undefined && (typeof until !== "string" || !form.test(until))) {
+      throw new Error("until must be a time, as 2026-01-31T12:00:00Z");
+    }
+  };
+
+  /** @type {(until: unknown) => void} */
+  const requestOverlap = (until) => {
+    const overlap = host().kv["public:ccf.gov.service.authority_overlap"];
+    if (until !== undefined) {
+      overlap.set(getSingletonKvKey(), host().jsonCompatibleToBuf({ until }));
+    } else if (overlap.has(getSingletonKvKey())) {
+      overlap.delete(getSingletonKvKey());
+    }
+  };
+
   // The service makes a new authority whenever this row is written, also with the same value.
   actions.set(
     "set_certificate_authority",
     new Action(
       (args = {}) => {
-        checkFields(args, ["validity_days"]);
+        checkFields(args, ["validity_days", "until"]);
+        checkOverlap(args.until);
         const { validity_days: days = USUAL_DAYS } = args;
         if (typeof days !== "number" || !Number.isInteger(days) || days < 1 || days > MOST_DAYS) {
           throw new Error(`validity_days must be a whole number from 1 to ${MOST_DAYS}`);
@@ -49,13 +68,17 @@
       (args = {}) => {
         const row = { validity_days: args.validity_days ?? USUAL_DAYS };
         authority().set(getSingletonKvKey(), host().jsonCompatibleToBuf(row));
+        requestOverlap(args.until);
       },
     ),
   );
 
   actions.set(
     "remove_certificate_authority",
-    new Action(checkNone, () => authority().delete(getSingletonKvKey())),
+    new Action(checkNone, () => {
+      authority().delete(getSingletonKvKey());
+      requestOverlap(undefined);
+    }),
   );
 
   // A vacant seat has the id of the node that had it, or of a founder's operator.

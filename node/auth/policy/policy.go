@@ -33,6 +33,9 @@ type Set struct {
 	// Now is untrusted host time. The validity of certificates and tokens is checked against it, as
 	// in CCF.
 	Now func() time.Time
+	// OnSuccessorUsed, if set, is told the id of a certificate that a user shows while the former
+	// one still lasts. It must not wait.
+	OnSuccessorUsed func(id string)
 }
 
 // ForApps returns the policies that an application's metadata may name.
@@ -111,28 +114,51 @@ func (s Set) authenticateUser(c *frontend.Context) (*frontend.Identity, error) {
 	if u, ok := c.Session.Caller.(*cachedUser); ok && cacheable && u.version == version {
 		return u.identity(c), s.checkCertValidity(c)
 	}
-	if !tables.UserCerts.Has(tx, id) {
+	present, _, known := s.findUser(tx, id)
+	if !known {
 		return nil, frontend.Deny("Could not find matching user certificate")
 	}
 	if err := s.checkCertValidity(c); err != nil {
 		return nil, err
 	}
-	info, _, err := tables.Users.Get(tx, id)
+	info, _, err := tables.Users.Get(tx, present)
 	if err != nil {
 		return nil, err
 	}
 	u := &cachedUser{version: version, account: tables.AccountOf(tx, id), data: info.UserData}
-	if cacheable && len(info.UserData) <= maxCachedUserData {
+	overlaps := s.noteUse(tx, u.account, id, present)
+	if cacheable && !overlaps && len(info.UserData) <= maxCachedUserData {
 		c.Session.Caller = u
 	}
 	return u.identity(c), nil
+}
+
+// findUser looks up a user's present certificate, or the former one while that lasts. It returns
+// the id under which the tables have the user, and the certificate that was asked for.
+func (s Set) findUser(tx *kv.Tx, id string) (present, certPEM string, known bool) {
+	if certPEM, known = tables.UserCerts.PEM(tx, id); known {
+		return id, certPEM, true
+	}
+	row, found := tables.FindOverlap(tx, id)
+	return row.Successor, row.Cert, found && s.Now().Before(row.Until.Time())
+}
+
+// noteUse reports whether the account of an authenticated user has two certificates. A use of the
+// present one then ends the other.
+func (s Set) noteUse(tx *kv.Tx, account, id, present string) (overlaps bool) {
+	overlaps = tx.Map(tables.UsersOverlaps).Has([]byte(account))
+	if overlaps && id == present && s.OnSuccessorUsed != nil {
+		s.OnSuccessorUsed(id)
+	}
+	return overlaps
 }
 
 // maxCachedUserData bounds the data of a user that a session caches.
 const maxCachedUserData = 4 << 10
 
 // cachedUser is the user of a session's certificate. The result holds as long as the tables of
-// users do not change. A certificate gets its account in the transaction that registers it.
+// users do not change. A certificate gets its account in the transaction that registers it. The
+// two certificates of an overlap are not cached.
 type cachedUser struct {
 	version userTablesVersion
 	account string

@@ -77,15 +77,15 @@ var _ jwtkeys.Tables = jwtTables{}
 
 // UserCOSE admits requests whose body is a COSE_Sign1 by a registered user. The validity of the
 // user's certificate is not checked, as in CCF.
-func (s Set) UserCOSE() frontend.Policy { return userCOSE{} }
+func (s Set) UserCOSE() frontend.Policy { return userCOSE{s} }
 
-type userCOSE struct{}
+type userCOSE struct{ set Set }
 
 const coseContentType = "application/cose"
 
 func (userCOSE) Name() string { return nameUserCOSE }
 
-func (userCOSE) Authenticate(c *frontend.Context) (*frontend.Identity, error) {
+func (p userCOSE) Authenticate(c *frontend.Context) (*frontend.Identity, error) {
 	mime, ok := c.Req.Lookup("content-type")
 	switch {
 	case !ok:
@@ -105,7 +105,7 @@ func (userCOSE) Authenticate(c *frontend.Context) (*frontend.Identity, error) {
 	if tx == nil {
 		return nil, frontend.Deny("Signer is not a known user")
 	}
-	certPEM, ok := tables.UserCerts.PEM(tx, m.Kid)
+	present, certPEM, ok := p.set.findUser(tx, m.Kid)
 	if !ok {
 		return nil, frontend.Deny("Signer is not a known user")
 	}
@@ -115,13 +115,15 @@ func (userCOSE) Authenticate(c *frontend.Context) (*frontend.Identity, error) {
 	if err := checkSignedTarget(c, m); err != nil {
 		return nil, err
 	}
-	info, _, err := tables.Users.Get(tx, m.Kid)
+	info, _, err := tables.Users.Get(tx, present)
 	if err != nil {
 		return nil, err
 	}
+	account := tables.AccountOf(tx, m.Kid)
+	p.set.noteUse(tx, account, m.Kid, present)
 	return &frontend.Identity{
 		Policy: nameUserCOSE, ID: m.Kid, CertPEM: certPEM, Data: info.UserData,
-		Account: tables.AccountOf(tx, m.Kid),
+		Account: account,
 		Signed:  &frontend.Signed{Content: m.Payload, Envelope: c.Req.Body, Message: m},
 	}, nil
 }

@@ -41,11 +41,15 @@ func findService(body []byte, given []*x509.Certificate) *x509.Certificate {
 	var network struct {
 		Cert        string `json:"service_certificate"`
 		Endorsement string `json:"ca_endorsement"`
+		Announced   struct {
+			Endorsement string `json:"ca_endorsement"`
+		} `json:"announced_authority"`
 	}
 	_ = json.Unmarshal(body, &network) // what is missing fits nothing
 	present, err := keys.ParseCertPEM([]byte(network.Cert))
+	endorsements := []byte(network.Endorsement + network.Announced.Endorsement)
 	for _, cert := range given {
-		if certified := keys.CertifiedService([]byte(network.Endorsement), cert); certified != nil {
+		if certified := keys.CertifiedService(endorsements, cert); certified != nil {
 			return certified
 		}
 		if err == nil && !keys.IsAuthority(cert) &&

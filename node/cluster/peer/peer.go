@@ -72,6 +72,8 @@ const (
 	// response: the JSON of how this node would boot, and of the followers that checked in
 	KindReadiness Kind = 24
 	KindClock     Kind = 27 // response: the JSON of this node's clock
+	// request: the id of a user's new certificate, which ends the former one by its use
+	KindSuccessorUsed Kind = 31
 )
 
 // requiredLevel returns the level that the caller of a kind needs. Undeclared kinds need a voter.

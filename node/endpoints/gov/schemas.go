@@ -118,6 +118,7 @@ var schemas = jsonObject{
 	}),
 	"User": objectSchema(jsonObject{
 		"account?": id, "certificate": text, "userData": anyValue, "userId": id,
+		"formerCertificate?": objectSchema(jsonObject{"id": id, "until": text}),
 	}),
 	"UserList": listOf("User"),
 	// The deployed form, for case=original. Properties that the service does not know are kept.

@@ -109,22 +109,34 @@ func getMember(c *frontend.Context) error {
 type userView struct {
 	Account     string `json:"account,omitempty"` // beyond CCF: only if it is not the id
 	Certificate string `json:"certificate"`
-	UserData    any    `json:"userData"`
-	UserID      string `json:"userId"`
+	// Former is beyond CCF. It stays after its deadline, until the present certificate is used.
+	Former   *formerCertView `json:"formerCertificate,omitempty"`
+	UserData any             `json:"userData"`
+	UserID   string          `json:"userId"`
+}
+
+// formerCertView is the certificate that lasts beside a user's present one.
+type formerCertView struct {
+	ID    string `json:"id"`
+	Until string `json:"until"`
 }
 
 func viewUser(tx *kv.Tx, id string) (userView, error) {
 	cert, _ := tables.UserCerts.PEM(tx, id)
 	account := tables.AccountOf(tx, id)
+	var former *formerCertView
+	if row, ok, _ := tables.UserOverlaps.Get(tx, account); ok && row.Successor == id {
+		former = &formerCertView{row.ID, row.Until.String()} // a bad row admits nobody
+	}
 	if account == id {
 		account = ""
 	}
 	row, ok := tables.Bytes{Name: tables.UsersInfo}.Get(tx, id)
 	if !ok {
-		return userView{account, cert, nil, id}, nil
+		return userView{account, cert, former, nil, id}, nil
 	}
 	_, err := jsondoc.Parse(row)
-	return userView{account, cert, jsondoc.Opaque(row), id}, err
+	return userView{account, cert, former, jsondoc.Opaque(row), id}, err
 }
 
 func getUser(c *frontend.Context) error {

@@ -63,6 +63,9 @@ var (
 		"primary_id": orNull(hash), "recovery_count": count,
 		"service_certificate": text, "service_data": AnyJSON, "service_status": text,
 		"ca_certificate?": text, "ca_endorsement?": text,
+		"announced_authority?": object(schemaMembers{
+			"ca_certificate": text, "ca_endorsement?": text, "until": text,
+		}),
 		"lineage?": lineageSchema, "self_healing?": healingSchema,
 		"recovery_approval?": object(schemaMembers{"nodes_without_sealing": count}),
 		"replacements?": object(schemaMembers{

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"concordat/governance"
 	"concordat/governance/certs"
@@ -62,6 +63,9 @@ type networkInfo struct {
 	// Endorsement once that has certified the present key.
 	Authority   string `json:"ca_certificate,omitempty"`
 	Endorsement string `json:"ca_endorsement,omitempty"`
+	// Announced is present while two authorities overlap. Authority then has both, and Endorsement
+	// is by the former one.
+	Announced *announcedAuthority `json:"announced_authority,omitempty"`
 	// Healing is beyond CCF. It is present only during a recovery without members.
 	Healing *election.Ballot `json:"self_healing,omitempty"`
 	// Lineage is beyond CCF. It is present until a node that joins or recovers is open.
@@ -72,6 +76,13 @@ type networkInfo struct {
 	Replacements *Replacements `json:"replacements,omitempty"`
 	// Renewal is beyond CCF. It is present while members let the primary renew certificates.
 	Renewal *renewalStatus `json:"certificate_renewal,omitempty"`
+}
+
+// announcedAuthority is the authority that alone remains at a deadline.
+type announcedAuthority struct {
+	Cert        string `json:"ca_certificate"`
+	Endorsement string `json:"ca_endorsement,omitempty"`
+	Until       string `json:"until"`
 }
 
 // renewalStatus is the rule for certificates that expire, and the newest use of any such rule.
@@ -141,7 +152,7 @@ func (h *handlers) getNetwork(c *frontend.Context) error {
 	if info.Renewal, err = readRenewalStatus(c.Tx()); err != nil {
 		return err
 	}
-	if err := info.readAuthority(c.Tx()); err != nil {
+	if err := info.readAuthority(c.Tx(), h.Now()); err != nil {
 		return err
 	}
 	if row.CurrentServiceCreateTxID != "" {
@@ -163,19 +174,28 @@ func (h *handlers) getNetwork(c *frontend.Context) error {
 
 // readAuthority adds the certificates of the authority. In a recovery, and after one without
 // members, the certified key is that of an earlier service.
-func (info *networkInfo) readAuthority(tx *kv.Tx) error {
+func (info *networkInfo) readAuthority(tx *kv.Tx, now time.Time) error {
 	row, ok, err := tables.Authority.Get(tx)
 	if err != nil || !ok {
 		return err
 	}
-	info.Authority = row.Cert
-	certified, errCertified := keys.ParseCertPEM([]byte(row.ServiceCert))
-	service, errService := keys.ParseCertPEM([]byte(info.Certificate))
-	if errCertified == nil && errService == nil &&
-		keys.CertKeyID(certified) == keys.CertKeyID(service) {
-		info.Endorsement = row.ServiceCert
+	info.Authority, info.Endorsement = row.Trusted(now), info.ifOfService(row.ServiceCert)
+	if former := row.Overlap(now); former != nil {
+		info.Announced = &announcedAuthority{row.Cert, info.Endorsement, former.Until.String()}
+		info.Endorsement = info.ifOfService(former.ServiceCert)
 	}
 	return nil
+}
+
+// ifOfService returns an endorsement if it is for the present key, and otherwise "".
+func (info *networkInfo) ifOfService(endorsement string) string {
+	certified, errCertified := keys.ParseCertPEM([]byte(endorsement))
+	service, errService := keys.ParseCertPEM([]byte(info.Certificate))
+	if errCertified != nil || errService != nil ||
+		keys.CertKeyID(certified) != keys.CertKeyID(service) {
+		return ""
+	}
+	return endorsement
 }
 
 // readCell reads a table with one row. There is no row before the node has a ledger.

@@ -64,7 +64,7 @@ func (h *handlers) getPreviousIdentity(c *frontend.Context) error {
 		return orNotFound(err, "This service is not a recovery of a previous service.")
 	}
 	view := previousView{Cert: pem}
-	if err := view.addRecovery(c.Tx()); err != nil {
+	if err := view.addRecovery(c.Tx(), h.Now()); err != nil {
 		return err
 	}
 	return c.JSON(view)

@@ -111,6 +111,29 @@ func TestOnlyAnAuthorityThatMembersReplacedIsRewritten(t *testing.T) {
 	}
 }
 
+func TestAFileFollowsAnOverlap(t *testing.T) {
+	var certs, ids []string
+	for range 3 {
+		_, cert := newAuthority(t)
+		certs, ids = append(certs, string(cert)), append(ids, keyID(cert))
+	}
+	former, next, third, now := certs[0], certs[1], certs[2], time.Now()
+	s := resumeState{Authorities: ids[:2], VotedAuthority: next, VotedOverlap: &tables.FormerAuthority{
+		Cert: former, Until: tables.Deadline(now.Format(time.RFC3339)),
+	}}
+	after := now.Add(overlapMargin)
+	fixture.Equal(t, s.dueAuthorities([]byte(former), now), former+next)
+	fixture.Equal(t, s.dueAuthorities([]byte(former+next), now), "")
+	fixture.Equal(t, s.dueAuthorities([]byte(next), now), "")
+	fixture.Equal(t, s.dueAuthorities([]byte(former), after), next)
+	fixture.Equal(t, s.dueAuthorities([]byte(next+former), after), next)
+	fixture.Equal(t, s.dueAuthorities([]byte(former+third), after), "")
+
+	s = resumeState{Authorities: ids, VotedAuthority: third} // an emergency
+	fixture.Equal(t, s.dueAuthorities([]byte(former+next), now), third)
+	fixture.Equal(t, s.dueAuthorities([]byte(third+former), now), "", "a person's own choice")
+}
+
 // serveCertified serves a node of a service that an authority has certified, and returns its URL.
 // changes replace members of its responses.
 func (s *ruledService) serveCertified(authority keys.Issuer, changes ...map[string]any) string {

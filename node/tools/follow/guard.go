@@ -3,9 +3,11 @@ package follow
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,6 +15,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
 	"concordat/ledger/cose"
+	"concordat/ledger/keys"
 	"concordat/ledger/witness"
 	"concordat/node/client"
 )
@@ -97,7 +100,7 @@ func isRecovering(info *client.ServiceInfo) bool {
 // member trusts only that. An authority certifies no service before it opens, so no request of the
 // member can reach one.
 func (g *Guard) withCertifiedService(ctx context.Context) *Guard {
-	if !isAuthority(g.ServiceCert) || !hasOneKey(g.ServiceCert) {
+	if !hasOnlyAuthorities(g.ServiceCert) {
 		return g
 	}
 	with := *g
@@ -105,6 +108,13 @@ func (g *Guard) withCertifiedService(ctx context.Context) *Guard {
 		with.ServiceCert = cert
 	}
 	return &with
+}
+
+// hasOnlyAuthorities reports whether a PEM file has one or more authorities, and no service.
+func hasOnlyAuthorities(text []byte) bool {
+	certs, err := keys.ParseCertsPEM(text)
+	isService := func(cert *x509.Certificate) bool { return !keys.IsAuthority(cert) }
+	return err == nil && !slices.ContainsFunc(certs, isService)
 }
 
 // hasOneKey reports whether all certificates in a PEM file have the same key.

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"concordat/governance/tables"
 	"concordat/ledger/base/jsondoc"
@@ -76,7 +77,8 @@ func (u nodeURL) probe(ctx context.Context) (*openService, error) {
 	if isRetired {
 		return nil, nil
 	}
-	return &openService{keys.CertKeyID(cert), network.Endorsement, node}, nil
+	endorsements := network.Endorsement + network.Announced.Endorsement
+	return &openService{keys.CertKeyID(cert), endorsements, node}, nil
 }
 
 // fetchIdentity returns a node's id, and whether it knows that its retirement is committed. One of
@@ -118,6 +120,9 @@ type networkView struct {
 	Cert        string               `json:"service_certificate"`
 	Authority   string               `json:"ca_certificate"`
 	Endorsement string               `json:"ca_endorsement"`
+	Announced   struct {
+		Endorsement string `json:"ca_endorsement"`
+	} `json:"announced_authority"`
 }
 
 func (n *networkView) hasPrimary() bool { return n.Status == tables.ServiceOpen && n.Primary != "" }
@@ -206,7 +211,7 @@ func (f *Follower) newSearch() *serviceSearch {
 	}
 	f.State(func(tx *kv.Tx) {
 		row, _, _ := tables.Authority.Get(tx) // the audit reports a bad row
-		s.addCerts([]byte(row.Cert))
+		s.addCerts([]byte(row.Trusted(time.Now())))
 		s.addURLs(trustedNodeURLs(tx)...)
 		s.retired = slices.Collect(maps.Keys(retiredNodes(tx)))
 	})

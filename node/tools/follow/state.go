@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"concordat/governance/electorate"
+	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/ledger/keys"
@@ -37,6 +38,8 @@ type resumeState struct {
 	// VotedAuthority is the PEM certificate of the last, if the follower verified the vote for it.
 	Authorities    []string `json:",omitempty"`
 	VotedAuthority string   `json:",omitempty"`
+	// VotedOverlap is the authority that members let last beside VotedAuthority, or nil.
+	VotedOverlap *tables.FormerAuthority `json:",omitempty"`
 	// Goal is set while the follower is on a route that a lookahead proved. No trusted service may
 	// have signed the head then, so the next lookahead could not prove the route again.
 	Goal *core.SignedRoot `json:",omitempty"`

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"concordat/governance/organisation"
 	"concordat/governance/snpfloor"
@@ -24,10 +25,12 @@ import (
 type Present struct {
 	// ServiceCert and Authority are PEM. There may be no authority.
 	ServiceCert, Authority string
-	IsOpen                 bool
-	Organisations          organisation.List
-	Threshold              uint64
-	Constitution           string // its text
+	// authorities is what belongs in ca_cert.pem: in an overlap also the former authority.
+	authorities   string
+	IsOpen        bool
+	Organisations organisation.List
+	Threshold     uint64
+	Constitution  string // its text
 	// Code is what a new node should run, and Allow the words with which evidence verifies.
 	Code     Code
 	Allow    []string
@@ -57,7 +60,8 @@ func ReadPresent(tx *kv.Tx, allow []string, newVerifier NewVerifier) (*Present, 
 	}
 	p := &Present{
 		ServiceCert: service.Cert, Authority: authority.Cert,
-		IsOpen: service.Status == tables.ServiceOpen, Organisations: tables.ReadOrganisations(tx),
+		authorities: authority.Trusted(time.Now()),
+		IsOpen:      service.Status == tables.ServiceOpen, Organisations: tables.ReadOrganisations(tx),
 		Threshold: config.RecoveryThreshold, Constitution: text, rule: rule, seats: seats,
 		memberCerts: map[string]string{}, programs: listKeys(tx, tables.VirtualHosts.Name),
 	}

@@ -37,7 +37,7 @@ func (f *Folder) Settle(p *Present, at *Addresses, seeds []string) error {
 	case p.Authority == "": // the follower keeps this one current
 		f.Profile.ServiceCert = f.path(path.Join(followerDir, serviceCertFile))
 	default:
-		if err := f.replaceFile(AuthorityFile, []byte(p.Authority)); err != nil {
+		if err := f.replaceFile(AuthorityFile, []byte(cmp.Or(p.authorities, p.Authority))); err != nil {
 			return err
 		}
 		f.Profile.ServiceCert = f.path(AuthorityFile)
@@ -79,7 +79,7 @@ func (f *Folder) settleNode(p *Present, at Addresses, urls []string) error {
 	if len(others) > 0 {
 		target = others[0]
 	}
-	return f.writeNode(joinerFiles(c, at, target, string(p.Trusted())))
+	return f.writeNode(joinerFiles(c, at, target, cmp.Or(p.authorities, string(p.Trusted()))))
 }
 
 // NodeAddresses returns the addresses in the node's configuration.

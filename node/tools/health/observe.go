@@ -90,6 +90,9 @@ type Network struct {
 	Renewal   *tables.RenewalRule  `json:"certificate_renewal"`
 	Approval  *ApprovalRule        `json:"recovery_approval"`
 
+	// Announced is present while two certificate authorities overlap.
+	Announced *AnnouncedAuthority `json:"announced_authority"`
+
 	Recoveries uint64 `json:"recovery_count"`
 	Began      string `json:"current_service_create_txid"`
 }

@@ -106,7 +106,7 @@ func Summarize(f *Facts, now time.Time) *Summary {
 		s.report(NotReady, "the service is not known to be open and working")
 	}
 	s.Waiting, s.Remedy = describeSeats(f), describeRemedy(f)
-	s.Upgrade = describeUpgrade(f)
+	s.judgeUpgrade(f, now)
 	s.judgeSetAside(f)
 	s.judgeMembers(f)
 	if len(f.Progress) > 0 {
@@ -116,6 +116,7 @@ func Summarize(f *Facts, now time.Time) *Summary {
 	s.judgePowerCut(f, now)
 	if s.Verified {
 		s.judgeCertificates(f, now)
+		s.noteOverlap(f)
 		if cert, err := keys.ParseCertPEM([]byte(f.Network.Cert)); err == nil {
 			s.Fingerprint = keys.CertKeyID(cert)
 		}
@@ -316,7 +317,7 @@ func listCertificates(f *Facts) (list []certs.Certificate) {
 		leadTime = time.Duration(rule.DaysLeft) * 24 * time.Hour
 	}
 	add("the service's", f.Network.Cert, leadTime)
-	add("the authority's", f.Network.Authority, 0)
+	add("the authority's", f.Network.lastingAuthority(), 0)
 	if own := strings.TrimSpace(string(f.ServiceCert)); own != strings.TrimSpace(f.Network.Cert) &&
 		own != strings.TrimSpace(f.Network.Authority) {
 		add("your copy in --service-cert", own, 0)

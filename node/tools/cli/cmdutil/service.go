@@ -85,7 +85,11 @@ func (s *ServiceFlags) Connect() (*client.Client, error) {
 	if strings.Contains(o.URL, ",") {
 		o.Retry = PrimaryWaitTimeout
 	}
-	return client.New(o)
+	service, err := client.New(o)
+	if err == nil {
+		s.followAuthority(service, cert)
+	}
+	return service, err
 }
 
 // ConnectAs is like Connect for a client that presents a certificate, unless both names of files

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"concordat/governance/action"
 	"concordat/js-apps/bundle"
@@ -148,4 +150,18 @@ func mapSlice[T, U any](list []T, f func(T) U) []U {
 		out[i] = f(v)
 	}
 	return out
+}
+
+// resolvePeriod turns a period from now, such as 30d or 12h, into a time. Other words stay. So a
+// proposal has a date, which is the same for all who vote.
+func resolvePeriod(word string, now time.Time) string {
+	if number, isDays := strings.CutSuffix(word, "d"); isDays {
+		if days, err := strconv.ParseUint(number, 10, 16); err == nil {
+			return now.UTC().AddDate(0, 0, int(days)).Format(time.RFC3339)
+		}
+	}
+	if period, err := time.ParseDuration(word); err == nil && period > 0 {
+		return now.UTC().Add(period).Format(time.RFC3339)
+	}
+	return word
 }

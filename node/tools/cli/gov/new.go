@@ -270,6 +270,8 @@ func (r *fieldReader) resolveValue(f *action.Field, word string) (string, error)
 		return r.readFile(f, word)
 	case action.ID:
 		return r.resolveID(f, word)
+	case action.Time:
+		return resolvePeriod(word, time.Now()), nil
 	case action.HexList:
 		if f.Of == "" {
 			return word, nil

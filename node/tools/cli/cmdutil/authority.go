@@ -1,0 +1,77 @@
+// authority.go takes a profile through an overlap of certificate authorities, where no follower
+// does.
+
+package cmdutil
+
+import (
+	"bytes"
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"concordat/ledger/keys"
+	"concordat/node/client"
+	"concordat/node/client/profile"
+	"concordat/node/tools/follow"
+)
+
+// authorityTimeout bounds the question for the authorities, which only prepares later commands.
+const authorityTimeout = 2 * time.Second
+
+// followAuthority updates the ca_cert.pem of the active profile, if the command trusts that. cert
+// is its content, and service a client that trusts nothing else.
+func (s *ServiceFlags) followAuthority(service *client.Client, cert []byte) {
+	if s.cmd == nil || s.VerifyEvidence != nil || s.DefersSave {
+		return
+	}
+	p := ActiveProfile(s.cmd)
+	if p == nil || p.ServiceCert != s.Cert || filepath.Base(s.Cert) != "ca_cert.pem" ||
+		isFollowed(p) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(s.cmd.Context(), authorityTimeout)
+	defer cancel()
+	shown, err := service.AuthorityCertificate(ctx)
+	if err != nil || !continuesOverlap(cert, shown) { // the command reports a silent service
+		return
+	}
+	if present, err := os.ReadFile(s.Cert); err != nil || !bytes.Equal(present, cert) {
+		return // it has more than certificates, or has just changed
+	}
+	if err := follow.ReplaceAuthorities(s.Cert, cert, string(shown)); err != nil {
+		s.cmd.PrintErrf("members are replacing the certificate authority, and %s is not up to date: %v\n", s.Cert, err)
+		return
+	}
+	s.cmd.PrintErrf("members are replacing the certificate authority: %s is updated\n", s.Cert)
+}
+
+// isFollowed reports whether a follower runs for a profile. It verifies the vote, so it goes first.
+func isFollowed(p *profile.Profile) bool {
+	if p.Memory == "" {
+		return false
+	}
+	status, err := follow.MemoryIn(p.Memory).Status()
+	return err == nil && !status.IsStale(time.Now(), follow.MaxStatusAge)
+}
+
+// continuesOverlap reports whether the authorities that a node shows are the next step for a file:
+// from the former to both, or from both to the new one. Those of an overlap have one name.
+func continuesOverlap(file, shown []byte) bool {
+	have, _ := keys.ParseCertsPEM(file) // none after an error
+	next, _ := keys.ParseCertsPEM(shown)
+	for _, cert := range slices.Concat(have, next) {
+		if len(next) == 0 || !keys.IsAuthority(cert) ||
+			!bytes.Equal(cert.RawSubject, next[0].RawSubject) {
+			return false
+		}
+	}
+	switch {
+	case len(have) == 0:
+		return false
+	case len(next) == 2:
+		return have[len(have)-1].Equal(next[0])
+	}
+	return len(have) == 2 && have[1].Equal(next[0])
+}

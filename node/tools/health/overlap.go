@@ -1,0 +1,41 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"concordat/ledger/keys"
+)
+
+// AnnouncedAuthority is the certificate authority that alone remains at a deadline.
+type AnnouncedAuthority struct {
+	Cert  string    `json:"ca_certificate"`
+	Until time.Time `json:"until"`
+}
+
+// lastingAuthority returns the authority that an overlap leaves, or else the only one.
+func (n *Network) lastingAuthority() string {
+	if n.Announced != nil {
+		return n.Announced.Cert
+	}
+	return n.Authority
+}
+
+// noteOverlap says when the former authority ends, and whether that cuts off the caller.
+func (s *Summary) noteOverlap(f *Facts) {
+	announced := f.Network.Announced
+	if announced == nil {
+		return
+	}
+	text := fmt.Sprintf("a new authority is announced: at %s, clients that have only the former ca_cert.pem are cut off",
+		announced.Until.UTC().Format(time.RFC3339))
+	own, _ := keys.ParseCertsPEM(f.ServiceCert) // none after an error
+	next, err := keys.ParseCertPEM([]byte(announced.Cert))
+	if err == nil && slices.ContainsFunc(own, keys.IsAuthority) &&
+		!slices.ContainsFunc(own, next.Equal) {
+		text += ", and so are you: write ca_certificate of GET /node/network to your file"
+		s.report(Notice, "your ca_cert.pem lacks the announced authority")
+	}
+	s.Certificates = joinParts(text, s.Certificates)
+}
