@@ -21,6 +21,7 @@ type Seat struct {
 	WaitingFor string `json:"waiting_for"`
 	Position   boot.Position
 	Time       int64
+	Retired    bool
 	// ClockAhead compares its clock with that of this machine. It is 0 if the node does not tell.
 	ClockAhead time.Duration `json:"-"`
 }
@@ -45,6 +46,14 @@ func probeSeat(ctx context.Context, url string) *Seat {
 func (f *Facts) isServing() bool {
 	n := f.Network
 	return n != nil && f.Unverified == nil && n.Status == tables.ServiceOpen && n.Primary != ""
+}
+
+// describeNoPrimary says what follows if no node that was asked names a primary.
+func describeNoPrimary(seats []Seat) string {
+	if len(seats) > 0 && !slices.ContainsFunc(seats, func(s Seat) bool { return !s.Retired }) {
+		return "unknown, since only a retired node answers: name another with --url"
+	}
+	return "down: its nodes have no primary"
 }
 
 // describeSeats returns the reason of each node that waits. Equal ones are said once.
