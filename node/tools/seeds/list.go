@@ -4,7 +4,6 @@ package seeds
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -22,8 +21,6 @@ type nodeList struct {
 	// hasPrimary: the node names a primary, so its list is recent.
 	hasPrimary      bool
 	isOfRetiredNode bool
-	// isClosed: something answers there, but not with a list, as a gateway does.
-	isClosed bool
 }
 
 // fetchNodes leaves pending nodes out, because anybody can ask to join with any address.
@@ -39,14 +36,14 @@ func fetchNodes(ctx context.Context, service *client.Client, url string,
 		}
 	}
 	node, list := service.At(url), &nodeList{url: url}
-	if err := node.GetJSON(ctx, "/node/network/nodes", &response); err != nil {
-		_, list.isClosed = errors.AsType[*client.ServiceError](err)
+	if node.GetJSON(ctx, "/node/network/nodes", &response) != nil {
 		return list
 	}
 	var trusted, retired []string
 	for _, n := range response.Nodes {
 		at, _ := NodeURL(n.Interfaces)
-		switch list.hasPrimary = list.hasPrimary || n.Primary; n.Status {
+		list.hasPrimary = list.hasPrimary || n.Primary
+		switch n.Status {
 		case tables.NodeTrusted:
 			trusted = append(trusted, at)
 		case tables.NodeRetired:
@@ -55,7 +52,7 @@ func fetchNodes(ctx context.Context, service *client.Client, url string,
 	}
 	slices.Sort(trusted)
 	if list.trusted = wellFormed(slices.Compact(trusted), MaxNodes); len(list.trusted) == 0 {
-		return &nodeList{url: url, isClosed: list.hasPrimary}
+		return &nodeList{url: url}
 	}
 	if retired = without(retired, trusted); len(retired) > 0 {
 		// The address may be another name of the node.

@@ -162,16 +162,19 @@ func (b *Book) learn(list *nodeList, passed, retired, hints []string) bool {
 // stay: the refusal then says why.
 func WithoutRetired(ctx context.Context, service *client.Client, urls []string) []string {
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
-	defer cancel()
+	defer cancel() // which ends the goroutines
+	lists := make([]chan *nodeList, len(urls))
+	for i, url := range urls {
+		lists[i] = make(chan *nodeList, 1)
+		go func() { lists[i] <- fetchNodes(ctx, service, url, probeTimeout) }()
+	}
 	var retired []string
 	for i, url := range urls {
-		switch list := fetchNodes(ctx, service, url, probeTimeout); {
+		switch list := <-lists[i]; {
 		case list.isOfRetiredNode:
 			retired = append(retired, url)
 		case list.hasPrimary:
 			return without(slices.Concat(urls[i:], urls[:i]), append(retired, list.retired...))
-		case list.isClosed:
-			return without(urls, retired)
 		}
 	}
 	if rest := without(urls, retired); len(rest) > 0 {
