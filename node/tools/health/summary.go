@@ -180,7 +180,7 @@ func describeService(f *Facts, stuck string) string {
 	case f.Unverified != nil:
 		text = "open, under a certificate that you do not trust: " + quote(f.Unverified)
 	case n.Primary == "":
-		text = "down: its nodes have no primary"
+		text = describeNoPrimary(f.Seats)
 	case f.IsPrimarySilent && stuck == "":
 		text = "open, but a request failed at the primary, node " + shortIDs([]string{n.Primary}) +
 			": " + quote(f.Fault)
