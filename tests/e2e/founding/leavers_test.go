@@ -19,7 +19,7 @@ import (
 func passEvent(t *testing.T, line string, voters ...*orgs.Org) string {
 	t.Helper()
 	r := voters[0].Run("concordat gov " + line + " --vote").Exits(0)
-	id := regexp.MustCompile(`(?m)^[0-9a-f]{64}`).FindString(r.Stdout)
+	id := regexp.MustCompile(`(?m)^[0-9a-f]{64}`).FindString(r.Out)
 	for _, o := range voters[1:] {
 		awaitOutput(t, o, "concordat gov show "+id, "Open")
 		o.Run("concordat gov vote " + id).Exits(0)
@@ -27,14 +27,14 @@ func passEvent(t *testing.T, line string, voters ...*orgs.Org) string {
 	for _, o := range voters {
 		awaitOutput(t, o, "concordat gov show "+id, "Accepted")
 	}
-	return r.Stdout + r.Stderr
+	return r.Out + r.Errs
 }
 
 func awaitOutput(t *testing.T, o *orgs.Org, line string, parts ...string) (out string) {
 	t.Helper()
 	service.RetryUntil(t, o.Name+": "+line, func() error {
 		r := o.Run(line)
-		out = r.Stdout + r.Stderr
+		out = r.Out + r.Errs
 		for _, part := range parts {
 			if !strings.Contains(out, part) {
 				return fmt.Errorf("%q is not in %s", part, out)
@@ -50,12 +50,12 @@ func TestOrganisationsRotateTheirKeysAndKeepTheirNodes(t *testing.T) {
 	t.Parallel()
 	list, _ := orgs.Found(t)
 	alice, bob, carol := list[0], list[1], list[2]
-	nodes := alice.Run("concordat gov nodes").Exits(0).Stdout
+	nodes := alice.Run("concordat gov nodes").Exits(0).Out
 	bob.Run("concordat gov switch-keys").Exits(2)
 	page := manual.Read(t, "GOVERN.md").Section(t, "## Rotate your keys")
 	orgs.RunPage(t, list, page)
 	orgs.RunPage(t, list, page.Replace("# bob", "# alice", "# carol", "# bob"))
-	fixture.Equal(t, carol.Run("concordat gov nodes").Exits(0).Stdout, nodes)
+	fixture.Equal(t, carol.Run("concordat gov nodes").Exits(0).Out, nodes)
 
 	for _, o := range []*orgs.Org{alice, bob} {
 		fixture.Equal(t, len(fixture.Must(filepath.Glob(o.Path("keys-before-*/*_privk.pem")))(t)), 3)
