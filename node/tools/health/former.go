@@ -52,6 +52,12 @@ func (s *Summary) describeConsortium(f *Facts) {
 	if n.Members == 0 || !slices.ContainsFunc(f.Organisations, isRecorded) {
 		return
 	}
+	s.Shares = fmt.Sprintf("%d of %d decrypt the ledger", n.Threshold, n.Shares)
+	if n.IsBehind() {
+		s.Shares += ", which is no majority: `concordat gov new set_recovery_threshold` raises that"
+	}
+	s.Shares = joinParts(s.Shares, n.LostKeyCost())
+	s.Former = describeFormer(f.Consortium.Former)
 	unrecorded := consortium.ListUnrecorded(f.listChanges(), f.Organisations, f.Consortium.Former)
 	if len(unrecorded) > 0 && f.Consortium.Remembers {
 		s.addTask("a member has to propose `concordat gov record --former`: the service does not know the keys of those who left before its upgrade, and so cannot refuse them all")

@@ -68,6 +68,9 @@ type Summary struct {
 	// has signed entries that a recovery left out.
 	Members  string `json:"members,omitempty"`
 	SetAside string `json:"set_aside,omitempty"`
+	// Shares says how many decrypt the ledger, and Former who has left. Both are facts.
+	Shares string `json:"shares,omitempty"`
+	Former string `json:"former_members,omitempty"`
 	// Waiting has the reasons of the nodes that wait, and Remedy a step that loses nothing.
 	Waiting []string `json:"waiting,omitempty"`
 	Remedy  string   `json:"remedy,omitempty"`

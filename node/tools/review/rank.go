@@ -32,7 +32,7 @@ var dangers = []string{
 	preview.ConstitutionChanged, preview.DecidesAlone, preview.NotChecked, preview.NameTaken,
 	preview.RecoveryOwner, preview.DecryptsAlone, preview.ThresholdLowered,
 	preview.EncryptionKeyShared, preview.UnattendedRecovery, preview.WeakPlatform,
-	preview.OperatorStays, preview.AuthorityEnds, preview.Recovery,
+	preview.OperatorStays, preview.AuthorityEnds, preview.Recovery, preview.RevokedKeyReturns,
 }
 
 var notes = []string{preview.LeaverCanRead, preview.PrimaryRemoved}

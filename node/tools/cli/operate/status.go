@@ -131,6 +131,7 @@ func writeSummary(w io.Writer, s *health.Summary) {
 	}
 	for _, row := range slices.Concat(rows, [][2]string{
 		{"Nodes:", s.Nodes}, {"Power cut:", s.PowerCut},
+		{"Shares:", s.Shares}, {"Former:", s.Former},
 		{"Members:", s.Members}, {"Set aside:", s.SetAside}, {"Upgrade:", s.Upgrade},
 		{"Certificates:", s.Certificates}, {"You:", s.You}, {"Fingerprint:", s.Fingerprint},
 		{"Time:", s.Time}, {"Jobs:", s.Jobs},
