@@ -1,5 +1,7 @@
 package action
 
+import "fmt"
+
 func describeCodeUpgrade(v Args) string {
 	s := "Lets each seat on " + v.clippedText("platform") + " take the code"
 	if v["measurement"] != nil {
@@ -8,7 +10,15 @@ func describeCodeUpgrade(v Args) string {
 	if v["host_data"] != nil {
 		s += " with host data " + v.clippedText("host_data")
 	}
-	return s + " by the replacement rule. When the last has moved, all other code that is listed now is dropped."
+	s += " by the replacement rule. "
+	days := "7"
+	if v["trial_days"] != nil {
+		days = Clip(fmt.Sprint(v["trial_days"]))
+	}
+	if days == "0" {
+		return s + "When the last has moved, all other code that is listed now is dropped, and there is no way back."
+	}
+	return s + "When the last has moved, a trial of " + days + " days begins, in which operators can go back without a vote. Then all other code that is listed now is dropped. After a security fix, end the trial at once."
 }
 
 func checkCodeUpgrade(v Args) (field, why string) {

@@ -118,6 +118,12 @@ func (b *Boot) Answer() Answer {
 	base.Time = b.cfg.Now().Unix()
 	tx := b.cfg.Node.BeginTx()
 	if tx == nil {
+		// Such a node starts again and again, and would mostly say that it reads, or waits for a seat.
+		if why := b.cfg.Setback.Refusal.Reason; strings.Contains(why, RefusedCode) &&
+			!strings.Contains(base.WaitingFor, why) {
+			base.WaitingFor = strings.TrimPrefix(
+				base.WaitingFor+"; its last attempt to join failed: "+why, "; ")
+		}
 		return base
 	}
 	defer tx.Release()
@@ -135,6 +141,9 @@ func (b *Boot) Answer() Answer {
 	}
 	return a
 }
+
+// RefusedCode is in Answer.WaitingFor if the service has refused the node's code or machine.
+const RefusedCode = "InvalidQuote"
 
 // GaveUpError is why a node has to boot again.
 type GaveUpError struct {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"concordat/governance/features"
 	"concordat/governance/tables"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/kv"
@@ -272,4 +273,23 @@ func TestARecoveryWithoutSeatsTrustsNoExpelledOperator(t *testing.T) {
 	expect("c:1", "", tables.NodePending)
 	expect("d:1", "ruled", tables.NodeTrusted)
 	expect("e:1", "recorded", tables.NodeTrusted)
+}
+
+func TestASeatIsNotGivenToANodeThatLacksAFeatureInUse(t *testing.T) {
+	declare := func(n *tables.NodeInfo) {
+		n.CertificateSigningRequest = features.Own("9").Declare([]byte(n.CertificateSigningRequest))
+	}
+	w := newSeatedEnv(t, tables.ServiceOpening)
+	w.give.Releases = &features.Releases{}
+	w.put(func(tx *kv.Tx) {
+		for id, row := range features.Seats(tx) {
+			declare(row)
+			fixture.Check(t, tables.Nodes.Put(tx, id, *row))
+		}
+		fixture.Check(t, tables.Endpoints.Put(tx, "GET /", []byte(`{"signed_target":true}`)))
+	})
+	w.expect(newNode(t, "b:1"), "bob", tables.NodePending, 1)
+	n := newNode(t, "c:1")
+	declare(&n.info)
+	w.expect(n, "carol", tables.NodeTrusted, 2)
 }

@@ -65,6 +65,7 @@ var events = []event{{
 	"upgrade", "The nodes get new code", []action.Field{
 		{Name: "measurement", Kind: action.Hex, About: "of the new code, on SEV-SNP, SGX or TDX"},
 		{Name: "host_data", Kind: action.Hex, About: "of the new code on SEV-SNP, or on the virtual platform the SHA-256 of the program, by default this one"},
+		{Name: "trial_days", Kind: action.Number, Default: "7", About: "how long operators can go back after the last restart; 0 ends a trial, as after a security fix"},
 	}, (*Console).buildUpgrade,
 }}
 
@@ -173,10 +174,18 @@ func (c *Console) buildMove(ctx context.Context,
 
 func (c *Console) buildUpgrade(ctx context.Context,
 	values map[string]string) ([]byte, []string, error) {
-	s, err := upgrade.Fetch(ctx, c.Service, &upgrade.Request{
+	r := &upgrade.Request{
 		Code:   upgrade.Code{Measurement: values["measurement"], HostData: values["host_data"]},
 		Folder: c.Folder,
-	})
+	}
+	if text := values["trial_days"]; text != "" {
+		days, err := strconv.Atoi(text)
+		if err != nil {
+			return nil, nil, fmt.Errorf("trial_days is %.20q: give a whole number", text)
+		}
+		r.TrialDays = &days
+	}
+	s, err := upgrade.Fetch(ctx, c.Service, r)
 	if err != nil {
 		return nil, nil, err
 	}

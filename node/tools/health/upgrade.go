@@ -91,9 +91,9 @@ func (s *Summary) judgeUpgrade(f *Facts, now time.Time) {
 	}
 	// The service keeps no record of a node whose code it refuses.
 	for _, seat := range f.Seats {
-		if f.isServing() && u.listed != "" && seat.Phase == boot.Waiting && seat.WaitingFor != "" {
-			s.report(Notice, "a node waits outside the service")
-			s.addTask("if the node at %s goes on waiting, compare its program with the code that members list (%s): the service refuses any other, as the node's log then says (InvalidQuote)", quote(seat.Address), u.listed)
+		if f.isServing() && strings.Contains(seat.WaitingFor, boot.RefusedCode) {
+			s.report(Notice, "it refuses the program of a node")
+			s.addTask("(unverified) the service has refused the node at %s: its operator has to start a program that members list (%s), which an upgrade may have changed", quote(seat.Address), u.listed)
 		}
 	}
 }

@@ -47,7 +47,7 @@ func TestWhatAnUpgradeLeavesBehindIsNoticed(t *testing.T) {
 		{Facts{Upgrade: lacking}, 0, "runs 0.3.0, which ignores or misreads provable (since 0.4.0)"},
 		{Facts{
 			Network: &Network{Status: tables.ServiceOpen, Primary: "a"}, Upgrade: Upgrade{listed: "5fee…"},
-			Seats: []Seat{{Address: "b:1", Phase: boot.Waiting, WaitingFor: "it has no seat"}},
+			Seats: []Seat{{Address: "b:1", Phase: boot.Reading, WaitingFor: "(401): InvalidQuote: no"}},
 		}, 0, "members list (5fee…)"},
 	} {
 		var s Summary

@@ -117,10 +117,9 @@ func TestTheWayBackFromAnUpgrade(t *testing.T) {
 	c.waitPrints("concordat upgrade plan", "No other code may join.")
 	fixture.Contains(t, bob.Run("concordat gov upgrade --vote "+released).Exits(4).Errs, "0.4.0, and lacks signed_target")
 
+	c.voteUpgrade(fmt.Sprintf("--host-data %x", sha256.Sum256(fixture.File(t, released))))
 	carol.NodeProgram = released
 	c.restart(carol)
-	c.waitPrints("concordat status", "compare its program with the code that members list")
-	c.voteUpgrade(fmt.Sprintf("--host-data %x", sha256.Sum256(fixture.File(t, released))))
 	c.waitPrints("concordat status", "gets no seat, because its program", "lacks signed_target")
 	c.restartWith("", carol)
 	fixture.Contains(t, c.audit(), "the upgrade is complete")
@@ -153,9 +152,12 @@ func TestAnUpgradeIsGivenUp(t *testing.T) {
 	alice.NodeProgram = broken
 	c.restart(alice)
 	c.waitPrints("concordat status", "or the old one if that fails")
-	alice.NodeProgram = ""
+	alice.NodeProgram = saveProgram(t, append(fixture.File(t, service.Binary(t)), 0)) // not listed
 	c.start(alice)
-	alice.Node.WaitOutput("this node is part of the service")
+	c.waitPrints("concordat status", "has to start a program that members list")
+	alice.Run("concordat join https://" + c.orgs[1].Address).Exits(0).
+		Prints("concordat up").PrintsStderr("this program may join")
+	c.restartWith("", alice)
 	c.voteUpgrade(service.Binary(t))
 	c.checkUpgraded()
 	c.checkWell()
