@@ -79,7 +79,7 @@ func describeRemedy(c Certificate, state State) string {
 		return "members should propose set_service_certificate_validity" + validFromHint(state) +
 			", and hand the new certificate, which GET /node/network shows, to everybody who has the old one"
 	case Authority:
-		return "members should propose set_certificate_authority, and hand the new ca_certificate, which GET /node/network shows, to everybody who has the old one"
+		return "members should propose set_certificate_authority, with until for an overlap, and hand the new ca_certificate, which GET /node/network shows, to everybody who has the old one"
 	case User:
 		return "members should propose renew_user with a new certificate, or remove_user"
 	case CABundle:

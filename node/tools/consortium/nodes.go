@@ -9,6 +9,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger/base/silence"
+	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/tools/founding"
 	"concordat/node/tools/roster"
@@ -59,7 +60,8 @@ func JoinLine(ctx context.Context, c *client.Client, replaces string,
 	list := roster.FromLists(members, n.nodes)
 	leaver := cmp.Or(list.ByName(replaces), list.ByMember(replaces))
 	urls := n.urls(func(id string) bool { return leaver == nil || list.ByNode(id) != leaver })
-	line := founding.JoinLine(urls, []byte(cmp.Or(n.Authority, n.Service)))
+	trusted := keys.SplitCertsPEM([]byte(cmp.Or(n.Authority, n.Service)))
+	line := founding.JoinLine(urls, trusted[len(trusted)-1]) // of two authorities, the last stays
 	if noNode {
 		line, _, _ = strings.Cut(line, " --address")
 	}

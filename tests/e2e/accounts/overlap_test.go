@@ -26,6 +26,9 @@ func TestAFormerCertificateLastsUntilTheNewOneIsUsed(t *testing.T) {
 	expectPolicy(first, "user_cert")
 	first.get(s.Leader().URL+"/gov/service/users/"+second.id+"?api-version=2024-07-01").
 		HasValue(until, "formerCertificate", "until")
+	_, users := service.Run(t, "gov", "users", "--url", s.Leader().URL,
+		"--service-cert", s.File("service_cert.pem"))
+	fixture.Contains(t, users, "lasts until this one is used, or "+until)
 	stream := first.stream(s.Leader().URL + "/js/events")
 	first.post(s.Leader().URL+"/js/emit?to="+first.id, "1").Must(200)
 	stream.expect("1")

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"concordat/ledger/keys"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
@@ -56,4 +57,50 @@ func TestAPowerCutAfterANewAuthority(t *testing.T) {
 	bob.Run("concordat follow acknowledge follower " + began).Exits(0)
 	bob.Follower.WaitOutput(`msg="alert cleared" kind=recovered`)
 	bob.Run("concordat status").Prints("1 time, last at transaction " + began)
+}
+
+// Followers get both authorities, and reopen the service with them. An emergency then ends both.
+func TestAPowerCutDuringAnOverlap(t *testing.T) {
+	t.Parallel()
+	list, _ := orgs.Found(t)
+	alice, bob := list[0], list[1]
+	old := fixture.File(t, bob.Path("ca_cert.pem"))
+	former := fixture.Save(t, "ca_cert.pem", old)
+	replace := func(flags string, isDone func(file []byte) bool) {
+		line := "concordat gov new set_certificate_authority --vote --output id " + flags
+		id := strings.TrimSpace(alice.Run(line).Exits(0).Out)
+		bob.Run("concordat gov vote --wait=false " + id).Exits(0)
+		for _, o := range list {
+			service.Wait(t, o.Name+" has the new authority", func() bool {
+				return isDone(fixture.File(t, o.Path("ca_cert.pem")))
+			})
+		}
+	}
+	for _, o := range list {
+		o.WaitFollowing()
+	}
+	replace("--until 30d", func(file []byte) bool {
+		return bytes.HasPrefix(file, old) && len(keys.SplitCertsPEM(file)) == 2
+	})
+	bob.Run("concordat status --wait").Exits(0).Prints("a new authority is announced")
+	bob.Run("concordat status --url https://" + bob.Address + " --service-cert " + former).
+		Prints("and so are you")
+
+	orgs.CutPower(list)
+	for _, o := range list {
+		o.StartNode()
+		o.StartFollower()
+	}
+	checkOpen(t, list, 1)
+	call := "concordat call /node/commit --url https://" + bob.Address + " --service-cert " + former
+	bob.Run(call).Exits(0)
+	for _, trusted := range []string{former, "ca_cert.pem"} {
+		bob.Run("concordat backup run " + t.TempDir() + " --url https://" + bob.Address +
+			" --service-cert " + trusted).Exits(0)
+	}
+
+	both := fixture.File(t, bob.Path("ca_cert.pem"))
+	replace("", func(file []byte) bool { return !bytes.Contains(both, file) })
+	bob.Run(call).Fails()
+	fixture.Equal(t, len(fixture.File(t, bob.Path("former_ca_cert.pem"))), len(both))
 }

@@ -11,6 +11,7 @@ import (
 	"concordat/node/client"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
+	"concordat/tests/revision"
 	"concordat/tests/service"
 )
 
@@ -39,7 +40,7 @@ func fetchAnnounced(t *testing.T, n *drill.Node, former string) (next, both stri
 		fixture.Save(t, "both.pem", network.Cert)
 }
 
-// tlsClients are programs that take a file of roots and an address, and print whether they trust it.
+// tlsClients take a file of roots and an address, and print whether they trust it.
 var tlsClients = [][]string{
 	{"python3", "-c", `
 import http.client, ssl, sys
@@ -112,7 +113,7 @@ func TestAnOverlapOutlastsJoinsAFailoverAndARecovery(t *testing.T) {
 	s.KillAll()
 	for _, trusted := range []string{former, next, both} {
 		for _, args := range [][]string{
-			{"ledger", "verify", n.Files().Ledger},
+			{"ledger", "verify", n.Files().Ledger}, {"recover", "plan", n.Dir},
 			{"backup", "run", filepath.Join(t.TempDir(), "backup"), "--ledger", n.Files().Ledger},
 		} {
 			runExpecting(t, 0, append(args, "--service-cert", trusted)...)
@@ -178,4 +179,31 @@ func TestAnOverlapEndsByItself(t *testing.T) {
 	runExpecting(t, 4, "ledger", "verify", n.Files().Ledger, "--service-cert", former)
 	runExpecting(t, 0, "ledger", "show", n.Files().Ledger, "--governance", "--replay",
 		"--service-cert", next)
+}
+
+func TestTheReleasedProgramGetsThroughAnOverlap(t *testing.T) {
+	released := fixture.Must(revision.Build(fixture.Root(t), revision.Fourth,
+		"./node/cmd/concordat"))(t)
+	run := func(trusted string, args ...string) {
+		t.Helper()
+		args = append(args, "--service-cert", trusted)
+		out, err := exec.CommandContext(t.Context(), released, args...).CombinedOutput()
+		fixture.Check(t, err, args, string(out))
+	}
+	s := newConsortium(t, 1, "")
+	n := s.Found()
+	s.Pass(n, setAuthority, drill.App(), s.OpenAction())
+	s.WaitOpen()
+	former := fixture.Save(t, "ca_cert.pem", fetchAuthority(t, n).Cert)
+	s.Pass(n, announceAuthority(time.Now().Add(time.Hour)))
+	s.WriteValues(n, 1)
+	next, both := fetchAnnounced(t, n, former)
+	for _, trusted := range []string{former, next, both} {
+		run(trusted, "call", "/node/commit", "--url", fixture.Must(n.URL())(t))
+	}
+	kept := fixture.Save(t, "receipt.json", fetchNewestReceipt(t, s, n))
+	run(former, "receipt", "verify", kept)
+	run(both, "receipt", "verify", kept)
+	s.KillAll()
+	run(next, "ledger", "show", n.Files().Ledger, "--governance", "--replay")
 }

@@ -140,8 +140,10 @@ func (c *consortium) renewUser() {
 	c.runSection("GOVERN.md", "## Renew a user's certificate")
 	c.load.signIn(c.user.Path("dave2"))
 	const read = "concordat call /app/notes/1 --cert ../user/dave_cert.pem --key ../user/dave_privk.pem"
-	c.carol.Run(read).Fails().PrintsStderr("401")
 	c.await(c.carol, strings.ReplaceAll(read, "dave", "dave2"), "pay the rent", c.load.account)
+	service.Wait(c, "the old certificate ends", func() bool {
+		return strings.Contains(c.carol.Run(read).Errs, "401")
+	})
 }
 
 // backUp returns when the backup has all that is committed now. It is routine, and does not count.

@@ -67,9 +67,19 @@ func (a app) usersCmd() *cobra.Command {
 			_ = json.Unmarshal(u.Data, &row)
 			return []string{
 				u.ID, client.NameIn(u.Cert), formatData(row.Data),
-				formatUserExpiry(u.Cert, time.Now()), cmp.Or(u.Account, "its id"),
+				formatUserExpiry(u.Cert, time.Now()), formatAccount(&u, time.Now()),
 			}
 		})
+}
+
+// formatAccount returns a user's account, and the former certificate while that lasts.
+func formatAccount(u *client.UserInfo, now time.Time) string {
+	account := cmp.Or(u.Account, "its id")
+	if u.Former == nil || !now.Before(u.Former.Until) {
+		return account
+	}
+	return account + " (certificate " + cmdutil.ShortID(u.Former.ID) +
+		" lasts until this one is used, or " + u.Former.Until.UTC().Format(time.RFC3339) + ")"
 }
 
 // formatUserExpiry returns the last day of a certificate, and its state if that needs action.

@@ -47,7 +47,13 @@ type networkView struct {
 	Status      string `json:"service_status"`
 	Primary     string `json:"primary_id"`
 	Endorsement string `json:"ca_endorsement"`
+	Announced   struct {
+		Endorsement string `json:"ca_endorsement"`
+	} `json:"announced_authority"`
 }
+
+// endorsements returns those of the service, in an overlap one by each authority.
+func (v *networkView) endorsements() string { return v.Endorsement + v.Announced.Endorsement }
 
 // previousView is the response of GET /node/service/previous_identity.
 type previousView struct {
@@ -129,7 +135,7 @@ func (r *approval) authenticate(ctx context.Context, n *contact, address string)
 	case n.Status == statusOpening:
 		return cmdutil.NotReady(fmt.Errorf("%w: the service is new, and was never open", errNothingToApprove))
 	case n.Status == statusOpen:
-		if kept != nil || r.trust.knowsOpen(n.service, n.Endorsement) {
+		if kept != nil || r.trust.knowsOpen(n.service, n.endorsements()) {
 			return nil
 		}
 		return cmdutil.NotReady(fmt.Errorf("%w: %s shows an open service, which %s does not certify. A recovered service has a new certificate: get it from your follower's folder, or from a member who approved", errNothingToApprove, address, r.flags.Cert))
