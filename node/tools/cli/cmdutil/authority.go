@@ -23,7 +23,8 @@ const authorityTimeout = 2 * time.Second
 // followAuthority updates the ca_cert.pem of the active profile, if the command trusts that. cert
 // is its content, and service a client that trusts nothing else.
 func (s *ServiceFlags) followAuthority(service *client.Client, cert []byte) {
-	if s.cmd == nil || s.VerifyEvidence != nil || s.DefersSave {
+	// a group such as `gov new` has a context only with a profile
+	if s.cmd == nil || s.cmd.Context() == nil || s.VerifyEvidence != nil || s.DefersSave {
 		return
 	}
 	p := ActiveProfile(s.cmd)
