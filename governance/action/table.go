@@ -401,6 +401,17 @@ var actionTable = []Action{
 		titleTemplate: "No recovery by the followers' approval",
 		template:      "Lets the members' followers open no more recovered services.",
 	},
+	{
+		Name: "set_follower_keys", Topic: Secrets,
+		About:         "Let followers have keys of their own, so that voting keys can stay offline",
+		titleTemplate: "Give followers keys of their own",
+		template:      "Lets each member name a key with which its follower checks in and approves recoveries, and which cannot vote. Followers before version 0.5.0 cannot follow a recovery that such a key approved.",
+	},
+	{
+		Name: "remove_follower_keys", Topic: Secrets, About: "Accept no more keys of followers",
+		titleTemplate: "No keys of followers",
+		template:      "Accepts no more keys of followers: a follower then needs its member's voting key to check in and to approve a recovery.",
+	},
 
 	{
 		Name: "set_certificate_authority", Topic: Certificates,

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 
+	"concordat/governance/followerkey"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/cose"
@@ -84,24 +85,15 @@ func Expected(tx *kv.Tx) (a witness.Approval, err error) {
 	}, nil
 }
 
-// hasApproved reports whether a member's row has its signature over an approval. The row may be
-// left from an earlier recovery.
+// hasApproved reports whether a member's row has an approval, signed by the member or by its
+// follower's key. The row may be left from an earlier recovery.
 func hasApproved(tx *kv.Tx, member string, expected witness.Approval) bool {
 	envelope, ok, err := tables.Approvals.Get(tx, member)
 	if !ok || err != nil {
 		return false
 	}
 	req, err := cose.ParseGov(envelope)
-	if err != nil || req.Kid != member || !IsMessage(req, expected) {
-		return false
-	}
-	text, _ := tables.MemberCerts.PEM(tx, member)
-	cert, err := keys.ParseCertPEM([]byte(text))
-	if err != nil {
-		return false
-	}
-	key, err := keys.CertKey(cert)
-	return err == nil && req.Verify(key) == nil
+	return err == nil && IsMessage(req, expected) && followerkey.Verify(tx, member, req) == nil
 }
 
 // IsMessage reports whether a member's message has the type and the payload of an approval.

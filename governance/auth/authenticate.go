@@ -4,6 +4,7 @@ import (
 	"crypto/ecdsa"
 	"fmt"
 
+	"concordat/governance/followerkey"
 	"concordat/governance/tables"
 	"concordat/ledger/cose"
 	"concordat/ledger/keys"
@@ -25,6 +26,8 @@ type Policy struct {
 	Type string
 	// Active demands a member that has been activated.
 	Active bool
+	// FollowerOf is the member whose follower may sign in its place, "" for none.
+	FollowerOf string
 }
 
 // Name returns AnyMember or ActiveMember.
@@ -65,7 +68,7 @@ func Authenticate(tx *kv.Tx, contentType *string, body []byte, policy Policy) (*
 	if !cose.IsSupportedAlg(m.Alg) {
 		return nil, newRefusal("Unsupported algorithm: %d", m.Alg)
 	}
-	certPEM, ok := tables.MemberCerts.PEM(tx, m.Kid)
+	member, certPEM, ok := policy.findSigner(tx, m.Kid)
 	if !ok {
 		return nil, newRefusal("Signer is not a known member")
 	}
@@ -76,7 +79,7 @@ func Authenticate(tx *kv.Tx, contentType *string, body []byte, policy Policy) (*
 	if err := checkType(m, policy.Type); err != nil {
 		return nil, err
 	}
-	info, _, err := tables.Members.Get(tx, m.Kid)
+	info, _, err := tables.Members.Get(tx, member)
 	if err != nil {
 		return nil, err
 	}
@@ -84,8 +87,19 @@ func Authenticate(tx *kv.Tx, contentType *string, body []byte, policy Policy) (*
 		return nil, newRefusal("Signer is not an ACTIVE member")
 	}
 	req := newRequest(m, body, certPEM, info.Status)
-	req.order = key.Params().N
+	req.MemberID, req.order = member, key.Params().N
 	return req, nil
+}
+
+// findSigner returns the member for whom a signer speaks, and the signer's certificate.
+func (p Policy) findSigner(tx *kv.Tx, signer string) (member, certPEM string, ok bool) {
+	if p.FollowerOf != "" {
+		if certPEM, ok = followerkey.SignerCert(tx, p.FollowerOf, signer); ok {
+			return p.FollowerOf, certPEM, true
+		}
+	}
+	certPEM, ok = tables.MemberCerts.PEM(tx, signer)
+	return signer, certPEM, ok
 }
 
 func verifySignature(m *cose.Request, certPEM string) (*ecdsa.PublicKey, error) {
@@ -114,7 +128,7 @@ func checkType(m *cose.Request, want string) error {
 
 func newRequest(m *cose.Request, body []byte, certPEM string, status tables.MemberStatus) *Request {
 	r := &Request{
-		MemberID: m.Kid, Status: status, CertPEM: certPEM, Type: m.Type, CreatedAt: m.CreatedAt,
+		Status: status, CertPEM: certPEM, Type: m.Type, CreatedAt: m.CreatedAt,
 		Payload: m.Payload, Signature: m.Signature, Envelope: body,
 	}
 	if m.HasProposal {

@@ -36,6 +36,8 @@ var (
 	roots string
 	//go:embed js/recovery.js
 	recovery string
+	//go:embed js/followers.js
+	followers string
 	//go:embed js/builtin.js
 	builtin string
 	//go:embed js/organisations.js
@@ -68,6 +70,7 @@ func Files() []File {
 		{"upgrade.js", upgrade},
 		{"moves.js", moves},
 		{"accounts.js", accounts},
+		{"followers.js", followers},
 		{"rotation.js", rotation},
 		{"former.js", former},
 	}
@@ -100,6 +103,7 @@ var addOns = []addOn{
 	{upgrade, []string{"set_code_upgrade", "remove_code_upgrade"}},
 	{moves, []string{"move_node", "cancel_node_move"}},
 	{accounts, []string{"renew_user"}},
+	{followers, []string{"set_follower_keys", "remove_follower_keys"}},
 	{rotation, []string{"rotate_organisation_keys"}},
 	{former, []string{"allow_revoked_keys", "record_former_member"}},
 }

@@ -57,6 +57,7 @@ var all = []Feature{
 	{"signed_target", "0.5.0", endpointHas("signed_target")},
 	{"authority_overlap", "0.5.0", hasRows(tables.AuthorityOverlapTable)},
 	{"user_overlap", "0.5.0", hasRows(tables.UsersOverlaps)},
+	{"follower_keys", "0.5.0", hasRows(tables.FollowerKeyRuleTable)},
 }
 
 // Used returns the names of the features that a state uses.

@@ -32,7 +32,7 @@ func (x *entryCheck) checkApproval(member string, envelope []byte) {
 		x.event.Kind = Approval
 	}
 	x.addEffect("the follower of member %s approves the recovery", x.memberName(member))
-	req := x.verifyEnvelope(member, envelope)
+	req := x.verifyFollowerEnvelope(member, envelope)
 	if req == nil {
 		return
 	}
@@ -119,6 +119,9 @@ func (x *entryCheck) describeRecoveryRules() (list []string) {
 	for _, r := range x.changedRows(tables.RecoveryApproval) {
 		list = append(list, "recovery by the members' followers was "+
 			ifElse(r.after == nil, "ended", "allowed"))
+	}
+	for _, r := range x.changedRows(tables.FollowerKeyRuleTable) {
+		list = append(list, "keys of followers were "+ifElse(r.after == nil, "ended", "allowed"))
 	}
 	_, existed := x.rowBefore(tables.AuthorityRequestTable, ledger.SingleKey)
 	_, exists := x.rowAfter(tables.AuthorityRequestTable, ledger.SingleKey)

@@ -29,6 +29,13 @@ type successor struct {
 }
 
 func newSuccessor(t *testing.T, hasRule bool) *successor {
+	s := newOpenService(t, hasRule)
+	s.recover()
+	return s
+}
+
+// newOpenService returns the service before its recovery.
+func newOpenService(t *testing.T, hasRule bool) *successor {
 	s := &successor{newWorld(t), oldNode}
 	s.tamper = func(ws ledger.WriteSet) ledger.WriteSet { // a seat needs an address
 		m, _ := ws.Map(tables.NodesInfo)
@@ -41,7 +48,6 @@ func newSuccessor(t *testing.T, hasRule bool) *successor {
 	if hasRule {
 		s.decide(`{"actions":[{"name":"set_recovery_approval"}]}`)
 	}
-	s.recover()
 	return s
 }
 

@@ -17,7 +17,7 @@ var voteOnlyTables = []string{
 	tables.JSRuntimeOptions, tables.CACertBundlesTable,
 	tables.JWTIssuersTable, tables.CertificateRenewal, tables.ModelsTable, tables.RootRecording,
 	tables.NodesReplacement, tables.RecoveryApproval, tables.AuthorityRequestTable,
-	tables.BuiltinAppTable, tables.AuthorityOverlapTable,
+	tables.BuiltinAppTable, tables.AuthorityOverlapTable, tables.FollowerKeyRuleTable,
 }
 
 // voteOrRecoveryTables are the tables that the entry that recovers a service may write too.

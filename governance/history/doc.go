@@ -33,6 +33,8 @@ const (
 	// open the service; an event has this kind only if the approvals were verified and suffice.
 	Approval        Kind = "approval"
 	ApprovedOpening Kind = "approved_opening"
+	// FollowerKey is a member's request that names, replaces or ends the key of its follower.
+	FollowerKey Kind = "follower_key"
 )
 
 // Verdicts on the signature of an event's request. In the older form, which CCF 1 to 3 took,
@@ -102,6 +104,7 @@ var headings = map[Kind]string{
 	Proposal: "proposal", Ballot: "ballot on", Withdrawal: "withdrawal of",
 	StateDigest: "state digest to sign", Ack: "acknowledgement", RecoveryShare: "recovery share",
 	Approval: "approval of the recovery", ApprovedOpening: "followers open the service",
+	FollowerKey: "key of a follower",
 }
 
 // Heading returns who did what, in one line.

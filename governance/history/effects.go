@@ -67,6 +67,7 @@ var effectDescribers = []struct {
 	{tables.RootRecording, singleRowDescriber("rule for the roots that members record")},
 	{tables.RecoveryApproval, singleRowDescriber("rule for recoveries that followers approve")},
 	{tables.AuthorityOverlapTable, singleRowDescriber("overlap of certificate authorities")},
+	{tables.FollowerKeyRuleTable, singleRowDescriber("rule for the keys of followers")},
 	{tables.AuthorityRequestTable, singleRowDescriber("request for a certificate authority")},
 	{tables.BuiltinAppTable, (*entryCheck).describeBuiltinApp},
 	{tables.EndpointsTable, namedRowDescriber("endpoint", false)},

@@ -176,6 +176,7 @@ func (x *entryCheck) buildEvent() {
 	x.checkProposals(req)
 	x.checkAcks()
 	x.checkMemberRoots()
+	x.checkFollowerKeys()
 	x.checkApprovals()
 	x.checkAuthorityRequest()
 	x.describeEffects()

@@ -29,6 +29,7 @@ const (
 	TypeCheckpoints = "ledger_checkpoints"
 	TypeApproval    = "recovery_approval"
 	TypeCheckIn     = "follower_check_in"
+	TypeFollowerKey = "follower_key"
 )
 
 const (

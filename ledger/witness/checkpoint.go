@@ -159,7 +159,7 @@ func (r *Root) verifyCheckpoints() (err error) {
 	case len(u.Checkpoints) > MaxCheckpoints:
 		err = invalidError("it has more than %d checkpoints", MaxCheckpoints)
 	case u.Member != nil:
-		_, err = u.Member.verifyPayload(cose.TypeCheckpoints, u.signedPayload())
+		_, _, err = u.Member.verifyObservation(cose.TypeCheckpoints, u.signedPayload())
 	}
 	return err
 }

@@ -20,29 +20,43 @@ const MaxMessage = 1 << 10
 type Seal struct {
 	Cert    string `json:"cert"`
 	Message []byte `json:"message"`
+	// NamedBy is set if Cert is that of the member's follower. It is the member's message of type
+	// cose.TypeFollowerKey, and counts only for a root and its checkpoints.
+	NamedBy *Seal `json:"named_by,omitempty"`
 }
 
-// verifyPayload checks that the signature is over this payload, and returns the member's id.
-func (s *Seal) verifyPayload(kind string, payload []byte) (member string, err error) {
+// verifyPayload checks that the signature is over this payload, and returns the signer's id.
+func (s *Seal) verifyPayload(kind string, payload []byte) (signer string, err error) {
+	signer, m, err := s.verifyMessage(MaxMessage)
+	if err != nil {
+		return "", err
+	}
+	if m.Type != kind || !bytes.Equal(m.Payload, payload) {
+		return "", invalidError("the member signed something else")
+	}
+	return signer, nil
+}
+
+// verifyMessage checks the signature, and returns the signer's id and what it signed.
+func (s *Seal) verifyMessage(maxBytes int) (signer string, m *cose.Request, err error) {
 	cert, key, err := parseCertAndKey(s.Cert)
 	if err != nil {
-		return "", invalidError("the member's certificate: %v", err)
+		return "", nil, invalidError("the member's certificate: %v", err)
 	}
-	if len(s.Message) > MaxMessage {
-		return "", invalidError("the member's signature is too long")
+	if len(s.Message) > maxBytes {
+		return "", nil, invalidError("the member's signature is too long")
 	}
-	m, err := cose.ParseGov(s.Message)
+	m, err = cose.ParseGov(s.Message)
 	if err == nil {
 		err = m.Verify(key)
 	}
 	if err != nil {
-		return "", invalidError("the member's signature: %v", err)
+		return "", nil, invalidError("the member's signature: %v", err)
 	}
-	member = keys.CertID(cert.Raw)
-	if m.Kid != member || m.Type != kind || !bytes.Equal(m.Payload, payload) {
-		return "", invalidError("the member signed something else")
+	if m.Kid != keys.CertID(cert.Raw) {
+		return "", nil, invalidError("the member signed something else")
 	}
-	return member, nil
+	return m.Kid, m, nil
 }
 
 func parseCertAndKey(text string) (*x509.Certificate, *ecdsa.PublicKey, error) {

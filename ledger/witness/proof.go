@@ -94,11 +94,15 @@ type Trust struct {
 	Members  []string // ids of members
 	Losses   []*Loss  // beside those in the proof
 	Accepted []*Loss  // the reader's own, which need no signature
+	// Followers has the id of each follower's key in force, by the id of its member. If it is nil,
+	// each key that a member ever named counts.
+	Followers map[string]string
 }
 
 // Knows reports whether the service or a member vouches for a root.
 func (t *Trust) Knows(r *Root) bool {
-	return slices.Contains(t.Services, r.Service) || t.knowsMember(r.Member)
+	isReplaced := r.Follower != "" && t.Followers != nil && t.Followers[r.Member] != r.Follower
+	return slices.Contains(t.Services, r.Service) || t.knowsMember(r.Member) && !isReplaced
 }
 
 // HasAcceptedLoss reports whether the reader accepted the loss of a root.
@@ -166,7 +170,11 @@ func (p *Proof) Judge(t *Trust) Verdict {
 // describeRoot names a root, and says if only a member vouches for its service.
 func (t *Trust) describeRoot(r *Root) string {
 	text := fmt.Sprintf("up to %s by service %.8s", r.ID, r.Service)
-	if !slices.Contains(t.Services, r.Service) {
+	switch {
+	case slices.Contains(t.Services, r.Service):
+	case r.Follower != "":
+		text += fmt.Sprintf(" (the word of member %.8s that this is the service, by its follower's key %.8s)", r.Member, r.Follower)
+	default:
 		text += fmt.Sprintf(" (the word of member %.8s that this is the service)", r.Member)
 	}
 	return text

@@ -50,6 +50,9 @@ type Root struct {
 	Service  string        // id of the key that signed
 	SignedAt uint64        // seconds since the epoch, by the clock of the primary
 	Member   string        // id of the member who saw it, "" if none signed
+	// Follower is the id of the certificate with which that member's follower signed, "" if the
+	// member did.
+	Follower string
 
 	file    rootFile
 	earlier *Root
@@ -223,7 +226,8 @@ func (r *Root) verifyMemberSignature() (err error) {
 		}
 	}
 	if r.file.Member != nil {
-		r.Member, err = r.file.Member.verifyPayload(cose.TypeRoot, r.Statement().Marshal())
+		r.Member, r.Follower, err = r.file.Member.verifyObservation(cose.TypeRoot,
+			r.Statement().Marshal())
 	}
 	return err
 }

@@ -13,6 +13,7 @@ declare function getSingletonKvKey(): ArrayBuffer;
 interface ConstitutionHost {
   kv: Record<
     | "public:ccf.gov.builtin_app"
+    | "public:ccf.gov.members.follower_keys"
     | "public:ccf.gov.nodes.vacant_seats"
     | "public:ccf.gov.service.certificate_authority"
     | "public:ccf.gov.service.recovery_approval",

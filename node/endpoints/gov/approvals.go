@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"concordat/governance"
+	"concordat/governance/auth"
 	"concordat/ledger/cose"
 	"concordat/ledger/witness"
 	"concordat/node/http/frontend"
@@ -23,10 +24,8 @@ func (h *Handlers) approvalEndpoints() []frontend.Endpoint {
 	// A follower believes the node whose evidence it checked. That node may have joined a forged
 	// service, so it must not pass a response on without looking at it.
 	status.Forwarding = frontend.ForwardNever
-	return []frontend.Endpoint{
-		status,
-		writeEndpoint(path+"/{memberId}", signedByActiveMember(cose.TypeApproval), recordApproval),
-	}
+	signed := signedByMemberOrFollower(auth.Policy{Type: cose.TypeApproval, Active: true})
+	return []frontend.Endpoint{status, writeEndpoint(path+"/{memberId}", signed, recordApproval)}
 }
 
 func (h *Handlers) getApprovals(c *frontend.Context) error {

@@ -94,6 +94,8 @@ var operations = []apiOperation{
 	{verb: "GET", path: "/members/proposals/{proposalId}/preview", summary: "See what an open proposal would do. Not part of CCF.", result: "Preview"},
 	{verb: "GET", path: "/members/proposals/{proposalId}/history", summary: "See when a proposal was made, voted on and closed, as far as the newest state tells. Not part of CCF.", result: "ProposalHistory"},
 	{verb: "GET", path: "/members/proposals/{proposalId}/signature", summary: "Read the signed request and the Merkle root that the id of a proposal is made of. Not part of CCF.", result: "SignedProposal"},
+	{verb: "GET", path: "/members/followers/{memberId}", summary: "Read the key that a member has named for its follower. Not part of CCF.", result: "FollowerKeyStatus"},
+	{verb: "POST", path: "/members/followers/{memberId}", summary: "Name, replace or end the key of the member's follower. Not part of CCF.", signed: "follower_key", payload: "FollowerKey"},
 	{verb: "POST", path: "/members/roots/{memberId}:record", summary: "Record a root that the member verified. Not part of CCF.", signed: "ledger_root", payload: "Root"},
 	{verb: "GET", path: "/members/state-digests/{memberId}", summary: "Read the state digest that a member is to sign.", result: "StateDigest"},
 	{verb: "POST", path: "/members/state-digests/{memberId}:update", summary: "Ask for a newer state digest.", result: "StateDigest", signed: "state_digest"},

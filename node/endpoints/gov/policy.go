@@ -11,14 +11,22 @@ import (
 const challenge = `COSE-SIGN1 realm="Signed request access"`
 
 // memberPolicy is the policy of endpoints that only accept requests signed by members.
-type memberPolicy struct{ auth.Policy }
+type memberPolicy struct {
+	auth.Policy
+	// allowsFollower: the follower of the member in the path may sign with its own key.
+	allowsFollower bool
+}
 
 func signedByActiveMember(messageType string) frontend.Policy {
-	return memberPolicy{auth.Policy{Type: messageType, Active: true}}
+	return memberPolicy{Policy: auth.Policy{Type: messageType, Active: true}}
 }
 
 func signedByAnyMember(messageType string) frontend.Policy {
-	return memberPolicy{auth.Policy{Type: messageType}}
+	return memberPolicy{Policy: auth.Policy{Type: messageType}}
+}
+
+func signedByMemberOrFollower(p auth.Policy) frontend.Policy {
+	return memberPolicy{Policy: p, allowsFollower: true}
 }
 
 // Challenge implements frontend.Policy.
@@ -38,6 +46,9 @@ func (p memberPolicy) Authenticate(c *frontend.Context) (*frontend.Identity, err
 	var contentType *string
 	if v, ok := c.Req.Lookup("content-type"); ok {
 		contentType = &v
+	}
+	if p.allowsFollower {
+		p.FollowerOf = c.Param("memberId")
 	}
 	req, err := auth.Authenticate(c.Tx(), contentType, c.Req.Body, p.Policy)
 	if refused, ok := errors.AsType[*auth.Refused](err); ok {

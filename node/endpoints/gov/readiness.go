@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"concordat/governance"
+	"concordat/governance/auth"
 	"concordat/governance/tables"
 	"concordat/ledger/cose"
 	"concordat/ledger/witness"
@@ -20,7 +21,8 @@ func (h *Handlers) readinessEndpoints() []frontend.Endpoint {
 	const path = "/recovery/readiness"
 	report := noTxEndpoint(path, h.getReadiness)
 	report.Forwarding = frontend.ForwardNever
-	checkIn := writeEndpoint(path+"/{memberId}", signedByAnyMember(cose.TypeCheckIn), h.checkIn)
+	signed := signedByMemberOrFollower(auth.Policy{Type: cose.TypeCheckIn})
+	checkIn := writeEndpoint(path+"/{memberId}", signed, h.checkIn)
 	checkIn.Mode, checkIn.Forwarding = frontend.ReadOnly, frontend.ForwardNever
 	return []frontend.Endpoint{report, checkIn}
 }

@@ -67,6 +67,10 @@ var schemas = jsonObject{
 	"Ballot":    objectSchema(jsonObject{"ballot": text}),
 	"CheckIn":   objectSchema(jsonObject{"seqno": number, "service": id}),
 	"Readiness": readinessSchema,
+
+	"FollowerKey":       followerKeySchema,
+	"FollowerKeyStatus": followerKeyStatusSchema,
+
 	"EncryptedShare": objectSchema(jsonObject{
 		"commitments?": bytes64, "encryptedShare": bytes64, "memberId": id,
 	}),

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -14,7 +13,6 @@ import (
 
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
-	"concordat/node/client/credential"
 	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
 )
@@ -124,7 +122,7 @@ func (a *app) buildProfile(c *cobra.Command, f *loginFlags, name string) (*profi
 	if err := p.Resolve("."); err != nil {
 		return nil, err
 	}
-	return p, checkProfile(c.Context(), p, cmdutil.CredentialReader(c))
+	return p, checkProfile(c, p)
 }
 
 // adoptFolderProfile returns the profile of the working folder, or the error unknown if it has
@@ -139,7 +137,7 @@ func adoptFolderProfile(c *cobra.Command, unknown error) (*profile.Profile, erro
 	case p.Invitation != "" || len(p.URLs) == 0: // the service may not run yet
 		return p, nil
 	}
-	return p, checkProfile(c.Context(), p, cmdutil.CredentialReader(c))
+	return p, checkProfile(c, p)
 }
 
 // applyTo changes a profile. What belonged to a replaced member or key goes with it.
@@ -161,14 +159,16 @@ func (f *loginFlags) applyTo(p *profile.Profile) {
 func splitURLs(text string) []string { return strings.Fields(strings.ReplaceAll(text, ",", " ")) }
 
 // checkProfile checks that the key is the member's, and that the service answers and knows the
-// member. It signs nothing, and runs no signer.
-func checkProfile(ctx context.Context, p *profile.Profile, files credential.Reader) error {
+// member. It signs nothing, and runs no signer. A key that the user does not name may be offline.
+func checkProfile(c *cobra.Command, p *profile.Profile) error {
+	ctx, files := c.Context(), cmdutil.CredentialReader(c)
 	flags := &cmdutil.ServiceFlags{URL: strings.Join(p.URLs, ","), Cert: p.ServiceCert, Credentials: files}
 	var member *client.Member
 	if p.MemberCert != "" {
 		signer := cmdutil.SignerFlags{
 			MemberCert: p.MemberCert, MemberKey: p.MemberKey, Program: p.Signer,
 		}
+		signer.ForgetAbsentKey(c)
 		var err error
 		if member, err = signer.LoadMember(flags); err != nil {
 			return err

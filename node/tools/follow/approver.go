@@ -40,17 +40,21 @@ type approvalResult struct {
 // approver approves successors. One goroutine uses it.
 type approver struct {
 	*Watcher
-	// message is the member's signature over signed. It is kept, so that a vault is asked once.
-	signed  witness.Approval
-	message []byte
-	taken   string // the service that has last taken it
+	// signer is the key of the present look.
+	signer *signer
+	// message is a signature over signed, by the certificate with the id signedBy. It is kept, so
+	// that a vault is asked once.
+	signed   witness.Approval
+	signedBy string
+	message  []byte
+	taken    string // the service that has last taken it
 }
 
 // approveRecovery approves the successor that passes all checks, if there is one.
 func (a *approver) approveRecovery(ctx context.Context) {
 	var r approvalResult
-	if m := a.opts.Member; m != nil && m.Signs() &&
-		hasApprovalRule(a.follower.view.Load().history) {
+	a.signer, _ = a.chooseSigner() // statusReporter says why there is none
+	if a.signer != nil && hasApprovalRule(a.follower.view.Load().history) {
 		r = a.considerSources(ctx)
 	}
 	if ctx.Err() != nil {
@@ -213,14 +217,14 @@ func (a *approver) signAndSend(ctx context.Context, node approvalSource,
 		PreviousRoot: s.after.Root.Hex(), Previous: keyID(s.after.Service), Service: s.service,
 		Created: s.id.String(),
 	}
-	if a.signed != statement {
+	if a.signed != statement || a.signedBy != a.signer.key.ID {
 		limited, cancel := context.WithTimeout(ctx, signTimeout)
 		defer cancel()
-		seal, err := a.opts.Member.Seal(limited, cose.TypeApproval, statement.Marshal())
+		seal, err := a.signer.seal(limited, cose.TypeApproval, statement.Marshal())
 		if err != nil {
 			return newRefusalOf(witness.Doubt, "%v", err)
 		}
-		a.signed, a.message = statement, seal.Message
+		a.signed, a.signedBy, a.message = statement, a.signer.key.ID, seal.Message
 	}
 	limited, cancel := context.WithTimeout(ctx, contactTimeout)
 	defer cancel()

@@ -26,8 +26,9 @@ const (
 // checkInSender checks in. One goroutine uses it.
 type checkInSender struct {
 	*Watcher
-	// message is the member's signature over said, nil until there is one. It is kept, so that a
+	// message is the signature of signer over said, nil until there is one. It is kept, so that a
 	// vault is asked only after a change of the members or a recovery.
+	signer  *signer
 	said    witness.CheckIn
 	message []byte
 	ready   bool
@@ -37,14 +38,15 @@ type checkInSender struct {
 // checkIn sends a check-in if one is due. It speaks only of the root that is on the disk.
 func (c *checkInSender) checkIn(ctx context.Context, running bool) {
 	root := c.root.Load()
-	if root == nil || c.opts.Member == nil || !c.opts.Member.Signs() {
+	signer, _ := c.chooseSigner() // statusReporter says why there is none
+	if root == nil || signer == nil {
 		return
 	}
 	next := nextCheckIn(c.said, root, &c.follower.view.Load().Electorate)
 	ready := running && next.Seqno > 0 && len(*c.rootAlerts.Load()) == 0 &&
 		len(root.Checkpoints()) == 0
-	if next != c.said {
-		c.said, c.message = next, nil
+	if c.signer == nil || c.signer.key != signer.key || next != c.said {
+		c.signer, c.said, c.message = signer, next, nil
 	} else if running && ready == c.ready && time.Since(c.sentAt) < CheckInInterval {
 		return
 	}
@@ -78,7 +80,7 @@ func (c *checkInSender) signAndSend(ctx context.Context) {
 	if c.message == nil && len(nodes) > 0 {
 		limited, cancel := context.WithTimeout(ctx, signTimeout)
 		defer cancel()
-		seal, err := c.opts.Member.Seal(limited, cose.TypeCheckIn, c.said.Marshal())
+		seal, err := c.signer.seal(limited, cose.TypeCheckIn, c.said.Marshal())
 		if err != nil {
 			return // `concordat status` then misses this follower, which could not approve either
 		}

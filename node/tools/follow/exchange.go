@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"concordat/governance/followerkey"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
@@ -202,10 +203,14 @@ func fetchRoot(ctx context.Context, address string) ([]byte, error) {
 // losses.
 func (x *rootExchange) buildTrust(own *witness.Root, files map[string]*peerFile) *witness.Trust {
 	t := NewTrust(own)
+	t.Followers = map[string]string{}
 	x.follower.State(func(tx *kv.Tx) {
 		tables.Members.EachReadable(tx, func(id string, m tables.MemberInfo) {
 			if m.Status == tables.MemberActive {
 				t.Members = append(t.Members, id)
+			}
+			if key, ok := followerkey.InForce(tx, id); ok {
+				t.Followers[id] = key.ID
 			}
 		})
 		if cert, ok, _ := tables.PreviousIdentity.Get(tx); ok {
@@ -227,7 +232,7 @@ func (x *rootExchange) buildTrust(own *witness.Root, files map[string]*peerFile)
 // services change, above all after a fork, and the proof holds all the same.
 func trustForProof(now *witness.Trust, p *witness.Proof) *witness.Trust {
 	t := *now
-	t.Services, t.Members = slices.Clip(t.Services), slices.Clip(t.Members)
+	t.Services, t.Members, t.Followers = slices.Clip(t.Services), slices.Clip(t.Members), nil
 	if !slices.Contains(t.Services, p.Short.Service) { // one of the two was known
 		t.Services = append(t.Services, p.Long.Service)
 	}

@@ -23,6 +23,9 @@ import (
 // statusReporter raises alerts, and writes the status.
 type statusReporter struct {
 	*Watcher
+	// keylessSince is since when a follower that should sign has had no key that counts.
+	keylessSince time.Time
+
 	board     alert.Board
 	drift     driftWatch
 	writtenAt time.Time
@@ -69,7 +72,7 @@ func (r *statusReporter) updateStatus(ctx context.Context) {
 		observed.Found = append(observed.Found, alert.New(alert.Trouble, "status", "%v",
 			r.writeErr))
 	}
-	observed.Found = append(observed.Found, r.driftAlerts(ctx)...)
+	observed.Found = slices.Concat(observed.Found, r.observeSigner(s), r.driftAlerts(ctx))
 	observed.HasPrimary = r.hasPrimary(ctx)
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return
@@ -79,6 +82,24 @@ func (r *statusReporter) updateStatus(ctx context.Context) {
 	s.Board, s.Recovered = r.board, r.observeRecovery(s.At)
 	r.status.Store(s)
 	r.writeErr = r.writeStatus(s)
+}
+
+// observeSigner adds the follower's key to s. A follower that catches up may not have read its key
+// yet, so the alert about a missing one waits as that about lag does.
+func (r *statusReporter) observeSigner(s *Status) []alert.Alert {
+	signer, err := r.chooseSigner()
+	s.SignsWith = signer.kind()
+	if err == nil {
+		r.keylessSince = time.Time{}
+		return nil
+	}
+	if r.keylessSince.IsZero() {
+		r.keylessSince = time.Now()
+	}
+	if time.Since(r.keylessSince) < r.opts.AlertTimeout {
+		return nil
+	}
+	return []alert.Alert{alert.New(alert.Trouble, "key", "%v", err)}
 }
 
 func formatTxID(id ledger.TxID) string {

@@ -226,17 +226,17 @@ func (k *rootWriter) addCommitEvidence(ctx context.Context, root *witness.Root) 
 	return root
 }
 
-// signRoot returns the root with the member's signatures, or with those that it got and an error.
+// signRoot returns the root with its signatures, or with those that it got and an error.
 func (k *rootWriter) signRoot(ctx context.Context, root *witness.Root) (*witness.Root, error) {
-	m := k.opts.Member
-	if m == nil || !m.Signs() {
+	signer, _ := k.chooseSigner() // statusReporter says why there is none
+	if signer == nil {
 		return root, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, signTimeout)
 	defer cancel()
 	sign := func(kind string, payload []byte,
 		add func(*witness.Seal) (*witness.Root, error)) error {
-		seal, err := m.Seal(ctx, kind, payload)
+		seal, err := signer.seal(ctx, kind, payload)
 		if err != nil {
 			return err
 		}
@@ -247,7 +247,7 @@ func (k *rootWriter) signRoot(ctx context.Context, root *witness.Root) (*witness
 		return err
 	}
 	var err error
-	if root.Member != m.ID {
+	if root.Member != k.memberID() || signer.namedBy != nil && root.Follower != signer.key.ID {
 		err = sign(cose.TypeRoot, root.Statement().Marshal(), root.WithSeal)
 	}
 	if payload := root.CheckpointsToSign(); payload != nil && err == nil {
@@ -271,11 +271,32 @@ func (k *rootWriter) recordOnLedger(ctx context.Context, root *witness.Root) {
 		return
 	}
 	k.recordedAt = time.Now()
-	err := k.callAnyNode(ctx, root.Service, func(ctx context.Context, c *nodeConn) error {
-		return c.writer.RecordRoot(ctx, root)
-	})
+	signed, err := k.signAsMember(ctx, root)
+	if err == nil {
+		err = k.callAnyNode(ctx, root.Service, func(ctx context.Context, c *nodeConn) error {
+			return c.writer.RecordRoot(ctx, signed)
+		})
+	}
 	if err != nil && ctx.Err() == nil {
 		k.follower.opts.Log.Warn("the root is not recorded on the ledger", "root", root.ID.String(),
 			"reason", err.Error())
 	}
+}
+
+// signAsMember returns the root with the member's own signature. The ledger records no other.
+func (k *rootWriter) signAsMember(ctx context.Context, root *witness.Root) (*witness.Root, error) {
+	if root.Follower == "" {
+		return root, nil
+	}
+	if !k.opts.Member.Signs() {
+		k.recordedAt = time.Now().Add(time.Hour) // the log need not say it more often
+		return nil, errors.New("that takes the member's voting key")
+	}
+	ctx, cancel := context.WithTimeout(ctx, signTimeout)
+	defer cancel()
+	seal, err := k.opts.Member.Seal(ctx, cose.TypeRoot, root.Statement().Marshal())
+	if err != nil {
+		return nil, err
+	}
+	return root.WithSeal(seal)
 }

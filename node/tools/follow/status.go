@@ -28,6 +28,8 @@ type Status struct {
 	Lag      uint64         `json:"lag"`
 	Sources  []SourceStatus `json:"sources"`
 	Peers    []*Peer        `json:"roots"`
+	// SignsWith is SignsWithOwnKey, SignsWithVotingKey, or "" for a follower without a key.
+	SignsWith string `json:"signs_with,omitempty"`
 	// Recovery says whether the follower approved a recovered service that is not open yet, or why
 	// not.
 	Recovery string `json:"recovery,omitempty"`

@@ -16,14 +16,20 @@ import (
 	"concordat/node/client"
 	"concordat/node/outputs"
 	"concordat/node/tools/follow/alert"
+	"concordat/node/tools/followerkeys"
 )
 
 // WatchOptions tell a Watcher for whom it works.
 type WatchOptions struct {
-	// Member is nil for an organisation that is none. If it can sign, roots are signed and
-	// recoveries approved.
-	Member   *client.Member
-	Registry Registry
+	// Member is nil for an organisation that is none. If the follower has a key of its own or the
+	// member can sign, roots are signed and recoveries approved.
+	Member *client.Member
+	// KeyFile has the follower's own key, if there is one. That takes the place of the member's.
+	KeyFile followerkeys.File
+	// VotingKeyIsAbsent: the member's key was taken off this machine. A follower that has no key of
+	// its own then raises an alert.
+	VotingKeyIsAbsent bool
+	Registry          Registry
 	// Operator is the id of the organisation's operator, or "". Its nodes' code raises no alert.
 	Operator string
 	// AuthorityFile, unless "", gets the new certificate when members replace the authority in it.
@@ -58,6 +64,7 @@ type Watcher struct {
 	lastApproval atomic.Pointer[approvalResult] // written by approver
 	lastExchange atomic.Pointer[exchangeResult] // written by rootExchange
 	status       atomic.Pointer[Status]         // written by statusReporter
+	ownKey       atomic.Pointer[signer]         // as last read from KeyFile
 }
 
 // NewWatcher reads the memory in a follower's folder. It refuses one that is damaged, because a new

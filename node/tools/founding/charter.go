@@ -46,6 +46,8 @@ type Rules struct {
 	CertificateDays int `json:"certificate_days"`
 	RenewalDays     int `json:"renewal_days"`
 	AuthorityDays   int `json:"authority_days"`
+	// FollowerKeys: members name keys for their followers, so that their own can stay offline.
+	FollowerKeys bool `json:"follower_keys,omitempty"`
 }
 
 // DefaultRules returns the rules for production. Each restart of a node is a replacement.
@@ -183,6 +185,9 @@ func (c *Charter) openingActions(serviceCert string) []action {
 		}},
 		{"set_recovery_approval", map[string]any{}},
 		{"set_certificate_authority", map[string]any{"validity_days": r.AuthorityDays}},
+	}
+	if r.FollowerKeys {
+		list = append(list, action{"set_follower_keys", map[string]any{}})
 	}
 	if c.Builtin != "" {
 		list = append(list, action{"set_builtin_app", map[string]any{"name": c.Builtin}})

@@ -14,6 +14,7 @@ import (
 
 	"concordat/ledger/base/silence"
 	"concordat/node/client"
+	"concordat/node/tools/followerkeys"
 	"concordat/node/tools/seeds"
 )
 
@@ -108,7 +109,10 @@ func (f *Folder) Join(ctx context.Context, inv *Invitation, at *Addresses, a Act
 	if err := f.pin(s.serviceCert); err != nil {
 		return err
 	}
-	if err := s.poll(ctx, timeout, s.activate); err != nil || !s.isOpen() {
+	if err := s.poll(ctx, timeout, s.activate); err != nil {
+		return err
+	}
+	if err := s.poll(ctx, timeout, f.followerKeyStep(s)); err != nil || !s.isOpen() {
 		return err
 	}
 	return f.finish(s)
@@ -171,13 +175,56 @@ func (f *Folder) Complete(ctx context.Context, inv *Invitation, a Actor) error {
 	}
 	defer s.close()
 	pin := func(context.Context) error { return f.pin(s.serviceCert) }
-	for _, step := range []func(context.Context) error{pin, s.open} {
+	for _, step := range []func(context.Context) error{
+		pin, s.activate, f.followerKeyStep(s), s.open,
+	} {
 		if err := s.poll(ctx, 0, step); err != nil {
 			return err
 		}
 	}
 	s.withdrawLateProposal(ctx)
 	return f.finish(s)
+}
+
+// followerKeyStep returns the step that gives the member's follower a key of its own.
+func (f *Folder) followerKeyStep(s *session) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if !s.charter.Rules.FollowerKeys {
+			return nil
+		}
+		return f.NameFollowerKey(ctx, s.client, s.Member, s.Say)
+	}
+}
+
+// EnsureFollowerKey gives the member's follower a key at a verified service, if that allows one and
+// the member has named none. It returns a *Waiting if another attempt may succeed.
+func (f *Folder) EnsureFollowerKey(ctx context.Context, p *Present, url string, m *client.Member,
+	say func(string)) error {
+	c, err := client.New(client.Options{URL: url, ServiceCert: []byte(p.ServiceCert)})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return f.NameFollowerKey(ctx, c, m, say)
+}
+
+// NameFollowerKey is EnsureFollowerKey over a connection. It only tells of a failure that will not
+// pass, since the follower can use the member's key.
+func (f *Folder) NameFollowerKey(ctx context.Context, c *client.Client, m *client.Member,
+	say func(string)) error {
+	file := followerkeys.FileOf(cmp.Or(f.Profile.Memory, f.path(followerDir)))
+	err := followerkeys.Ensure(ctx, c, m, file, say)
+	if err == nil || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if waiting, ok := errors.AsType[*Waiting](classifyRequestError(err)); ok {
+		return waiting
+	}
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, client.ErrInvalid) {
+		return &Waiting{"a majority of the nodes"}
+	}
+	say(fmt.Sprintf("your follower has no key of its own, until `concordat gov follower-key` names one: %v", err))
+	return nil
 }
 
 func (f *Folder) newSession(inv *Invitation, a Actor) (*session, error) {

@@ -43,7 +43,11 @@ func (s *SignerFlags) LoadMember(from *ServiceFlags) (*client.Member, error) {
 		return nil,
 			Usagef("--member-key and --signer exclude each other: name one source of the key")
 	case s.MemberKey != "":
-		return from.LoadMember(s.MemberCert, s.MemberKey)
+		m, err := from.LoadMember(s.MemberCert, s.MemberKey)
+		if err != nil && s.IsKeyAbsent() {
+			err = fmt.Errorf("%w: %w", err, ErrNoVotingKey)
+		}
+		return m, err
 	}
 	cert, err := from.Credentials.ReadCert(s.MemberCert)
 	if err != nil {

@@ -82,7 +82,7 @@ func Command(base *cmdutil.App) *cobra.Command {
 			"The newest root goes to DIR/memory, signed by the member. That member's commands then give no vote and no share to\n" +
 			"a recovered service that lacks it. With --roots, followers compare their roots and prove forks. Alerts go to the log,\n" +
 			"to `concordat follow status`, and to GET /metrics at --listen.\n\n" +
-			"If members voted set_recovery_approval, a follower with its member's key or signer approves a recovery by itself,\n" +
+			"If members voted set_recovery_approval, a follower with its own key or its member's approves a recovery by itself,\n" +
 			"if that loses nothing which the follower knows of and runs listed code. More than half of the members' followers open it.\n\n" +
 			"With --once, exit code 4 means that a source has something else than the service signed or the follower verified,\n" +
 			"and 3 that a source was not read to its end.",
@@ -98,6 +98,9 @@ func Command(base *cmdutil.App) *cobra.Command {
 			}
 			args, err := a.sourcesOfProfile(c, &f, args)
 			if err != nil {
+				return err
+			}
+			if err := f.watch.findKeys(c, f.dir); err != nil {
 				return err
 			}
 			f.profile = cmdutil.ActiveProfile(c)

@@ -246,7 +246,7 @@ func (a app) checkContinuity(ctx context.Context, f *checkFlags) (err error) {
 	var m *client.Member
 	var id string
 	if f.signer.MemberCert != "" || !f.signer.IsManual() {
-		if m, err = f.signer.LoadMember(&f.ServiceFlags); err != nil {
+		if m, err = f.signer.LoadMemberIfNeeded(&f.ServiceFlags); err != nil {
 			return err
 		}
 		id = m.ID

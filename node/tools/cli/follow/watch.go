@@ -24,6 +24,7 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/follow/alert"
+	"concordat/node/tools/followerkeys"
 	"concordat/node/tools/founding"
 )
 
@@ -34,12 +35,26 @@ type watchFlags struct {
 
 func (f *watchFlags) addFlags(c *cobra.Command) {
 	f.signer.AddFlags(c)
+	c.Flags().StringVar((*string)(&f.KeyFile), "follower-key", "",
+		"the follower's own private key, which takes the place of the member's once the member has named it (default: DIR_privk.pem, beside the folder)")
 	c.Flags().StringArrayVar(&f.Exchanges, "roots", nil,
 		"shared folder in which followers exchange their roots, or the address of another one's root; may be repeated")
 	c.Flags().DurationVar(&f.Interval, "remember-every", time.Second,
 		"time between two roots in the memory, each with a signature of the member, and between two exchanges")
 	c.Flags().DurationVar(&f.AlertTimeout, "alert-after", 30*time.Second,
 		"how long the service may have no primary, and the follower may lag")
+}
+
+// findKeys completes the flags for the follower in dir. With a key of its own it starts without a
+// person, and so asks for no passphrase.
+func (f *watchFlags) findKeys(c *cobra.Command, dir string) error {
+	if f.KeyFile != "" && f.signer.MemberCert == "" {
+		return cmdutil.Usagef("--member-cert is missing: name the certificate of the member whose follower this is")
+	}
+	f.KeyFile = cmp.Or(f.KeyFile, followerkeys.FileOf(dir))
+	f.VotingKeyIsAbsent = f.signer.ForgetAbsentKey(c) ||
+		f.KeyFile.Exists() && f.signer.ForgetLockedKey(c)
+	return nil
 }
 
 // loadWatchOptions checks the flags, and reads the member's files.
@@ -177,6 +192,12 @@ func writeStatus(w io.Writer, s *follow.Status) {
 	}
 	line("verified up to %s, remembered up to %s, %s to go", cmp.Or(s.Verified, "nothing"),
 		cmp.Or(s.Remembered, "nothing"), escape.Plural(s.Lag, "transaction", "transactions"))
+	switch s.SignsWith {
+	case follow.SignsWithOwnKey:
+		line("it signs with its own key, and needs no voting key")
+	case follow.SignsWithVotingKey:
+		line("it signs with the member's voting key")
+	}
 	if s.Recorded > 0 {
 		line("your root of %d is recorded on the ledger", s.Recorded)
 	}

@@ -71,7 +71,7 @@ func (a app) newActor(f *founding.Folder, inv *founding.Invitation,
 
 func loadMember(p *profile.Profile, files credential.Reader) (*client.Member, error) {
 	s := cmdutil.SignerFlags{MemberCert: p.MemberCert, MemberKey: p.MemberKey, Program: p.Signer}
-	return s.LoadMember(&cmdutil.ServiceFlags{Credentials: files})
+	return s.LoadMemberIfNeeded(&cmdutil.ServiceFlags{Credentials: files})
 }
 
 func withExitCode(err error) error {

@@ -150,10 +150,12 @@ func (j *lateJoin) attempt(ctx context.Context, address string) error {
 	if err := j.rebuild(ctx); err != nil {
 		return err
 	}
-	if j.present.Organisations.ByMember(j.folder.Card.MemberID()).Active {
-		return nil
+	if !j.present.Organisations.ByMember(j.folder.Card.MemberID()).Active {
+		if err := founding.Activate(ctx, j.present, address, j.member); err != nil {
+			return err
+		}
 	}
-	return founding.Activate(ctx, j.present, address, j.member)
+	return j.folder.EnsureFollowerKey(ctx, j.present, address, j.member, j.say)
 }
 
 func (j *lateJoin) auditNode(ctx context.Context, address string) error {

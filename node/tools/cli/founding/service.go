@@ -135,6 +135,7 @@ func (a app) runService(c *cobra.Command, f *serviceFlags, cardFiles []string) e
 	if err != nil {
 		return err
 	}
+	charter.Rules.FollowerKeys = constitution.HasAction(text, "set_follower_keys")
 	member, err := loadMember(folder.Profile, cmdutil.CredentialReader(c))
 	if err != nil {
 		return err

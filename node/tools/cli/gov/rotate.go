@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
@@ -128,7 +129,7 @@ func (s *switchCommand) run(ctx context.Context) error {
 			"  then destroy %s/, and every other copy of the old keys\n",
 			own.Card.Name, own.Card.MemberID(), old)
 		if s.unchecked {
-			fmt.Fprintln(w, "  once the service is open: concordat gov activate")
+			fmt.Fprintln(w, "  once the service is open: concordat gov activate, and concordat gov follower-key")
 		}
 	})
 }
@@ -162,6 +163,11 @@ func (s *switchCommand) acknowledge(ctx context.Context, own, next *founding.Fol
 		if err != nil {
 			return err
 		}
-		return service.WaitCommitted(ctx, id)
+		if err := service.WaitCommitted(ctx, id); err != nil {
+			return err
+		}
+		// The follower's key has ended with the old member.
+		return own.NameFollowerKey(ctx, service, member,
+			func(text string) { fmt.Fprintln(s.Err, escape.Line(text)) })
 	})
 }

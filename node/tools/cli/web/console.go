@@ -39,6 +39,9 @@ func (a app) consoleCmd() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error {
 			a.DetachOutput()
 			c.SetErr(a.Err) // for the progress of transfers
+			if f.signer.ForgetAbsentKey(c) {
+				a.Warn("the member's voting key is not on this machine, so the pages give each request as a file to sign")
+			}
 			return a.runConsole(c.Context(), &f)
 		},
 	}

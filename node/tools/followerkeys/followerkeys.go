@@ -1,0 +1,167 @@
+// Package followerkeys keeps the file of a follower's own key, and has the member name that key.
+// Package governance/followerkey has the rules.
+//
+// The file has only the private key: the ledger has its certificate. A new key waits in a second
+// file until the service has committed it, so an interruption never loses the key in force.
+package followerkeys
+
+import (
+	"bytes"
+	"context"
+	"crypto/elliptic"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"concordat/ledger/base/atomicfile"
+	"concordat/ledger/base/retry"
+	"concordat/ledger/keys"
+	"concordat/node/client"
+	"concordat/node/client/credential"
+	"concordat/node/outputs"
+)
+
+// File is the name of a follower's private key.
+type File string
+
+// FileOf returns the file beside a follower's folder. It is not inside, because that folder is a
+// copy of the ledger which people pass on.
+func FileOf(followerDir string) File {
+	if dir, err := filepath.Abs(followerDir); err == nil {
+		followerDir = dir
+	}
+	return File(followerDir + "_privk.pem")
+}
+
+func (f File) pending() string { return string(f) + ".new" }
+
+// names has the pending file first, so that a reader does not miss a key while it is renamed.
+func (f File) names() []string { return []string{f.pending(), string(f)} }
+
+// Exists reports whether there is a key, in force or not.
+func (f File) Exists() bool {
+	return f != "" && slices.ContainsFunc(f.names(), func(name string) bool {
+		_, err := os.Stat(name)
+		return !errors.Is(err, fs.ErrNotExist)
+	})
+}
+
+// Load returns the signer for a certificate that the member has named.
+func (f File) Load(cert string) (signer *client.Member, err error) {
+	for _, name := range f.names() {
+		if signer, err = loadSigner(name, cert); err == nil {
+			break
+		}
+	}
+	return signer, err
+}
+
+func loadSigner(name, cert string) (*client.Member, error) {
+	key, err := credential.Reader{}.ReadKey(name)
+	if err != nil {
+		return nil, err
+	}
+	signer, err := client.NewMember([]byte(cert), key)
+	if err != nil {
+		return nil, fmt.Errorf("%s is not the key that the member has named", name)
+	}
+	return signer, nil
+}
+
+// Settle makes the pending key the one in the file, if it is that of a committed certificate.
+func (f File) Settle(cert string) error {
+	if _, err := loadSigner(f.pending(), cert); err != nil {
+		return nil
+	}
+	if err := os.Rename(f.pending(), string(f)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return atomicfile.SyncDir(filepath.Dir(string(f)))
+}
+
+// certificateDays is nominal: a follower's key ends by governance, as a member's does.
+const certificateDays = 3650
+
+// Generate writes a new pending key, and returns a certificate for it. inForce is the certificate
+// that the member has named now, or "".
+func (f File) Generate(inForce string) (cert string, err error) {
+	if err := f.Settle(inForce); err != nil {
+		return "", err
+	}
+	key, text, err := keys.NewIdentity(rand.Reader, elliptic.P384(), "follower",
+		keys.ValidForDays(time.Now(), certificateDays))
+	if err != nil {
+		return "", err
+	}
+	private, err := key.PEM()
+	if err != nil {
+		return "", err
+	}
+	return string(text), atomicfile.Write(f.pending(), bytes.NewReader(private),
+		atomicfile.Options{Mode: 0o600, DirSyncOptional: true})
+}
+
+// commitTimeout bounds the wait of Ensure for a majority of the nodes.
+const commitTimeout = 30 * time.Second
+
+// Ensure gives a member's follower a key, if the service allows that and the member has named none.
+// It replaces no key, since the follower may run on another machine. say gets what it did.
+func Ensure(ctx context.Context, c *client.Client, m *client.Member, f File,
+	say func(string)) error {
+	unlock, err := f.lock(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	status, err := c.FollowerKey(ctx, m.ID)
+	refusal, answered := errors.AsType[*client.ServiceError](err)
+	switch {
+	case answered && refusal.Status == http.StatusNotFound: // an older node
+		return nil
+	case err != nil, !status.Allowed, status.Named && status.Cert == "":
+		return err
+	case status.Named:
+		if _, err := f.Load(status.Cert); err != nil {
+			say("your follower's key is not in this folder: if the follower is to run here, `concordat gov follower-key` names a new one")
+		}
+		return f.Settle(status.Cert)
+	}
+	cert, err := f.Generate("")
+	if err != nil {
+		return err
+	}
+	id, err := c.SetFollowerKey(ctx, m, status.Next(cert))
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
+	defer cancel()
+	if err := c.WaitCommitted(ctx, id); err != nil {
+		return err
+	}
+	say(fmt.Sprintf("your follower has a key of its own, %s: once the service is open, your voting key can leave this machine", filepath.Base(string(f))))
+	return f.Settle(cert)
+}
+
+// lockInterval is the time between two attempts to lock the file's folder.
+const lockInterval = 100 * time.Millisecond
+
+// lock waits its turn, since `join --wait` and `up` run side by side in one folder.
+func (f File) lock(ctx context.Context) (unlock func(), err error) {
+	dir, err := os.Open(filepath.Dir(string(f)))
+	if err != nil {
+		return nil, err
+	}
+	for !outputs.TryLock(dir) {
+		if err := retry.Sleep(ctx, lockInterval); err != nil {
+			return nil, errors.Join(err, dir.Close())
+		}
+	}
+	return func() { _ = dir.Close() }, nil // nothing was written
+}
