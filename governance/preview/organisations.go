@@ -9,7 +9,6 @@ import (
 
 	"concordat/governance/action"
 	"concordat/governance/organisation"
-	"concordat/governance/organisation/owners"
 	"concordat/governance/tables"
 	"concordat/ledger/base/escape"
 	"concordat/ledger/kv"
@@ -231,8 +230,10 @@ func (s *stateSummary) formatNode(id string) string {
 	if s.organisations.ByNode(id) != nil {
 		return s.organisations.NodeLabel(id) + " (" + action.NameWithID("", id) + ")"
 	}
-	if name := (owners.Names{}).AddFormer(s.former)[s.nodes[id].Operator]; name != "" {
-		return name + "'s node (" + action.NameWithID("", id) + ")"
+	for _, f := range s.former {
+		if f.OperatorID != "" && f.OperatorID == s.nodes[id].Operator {
+			return "former member " + f.Label() + "'s node (" + action.NameWithID("", id) + ")"
+		}
 	}
 	return "node " + id
 }
