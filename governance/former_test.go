@@ -223,6 +223,8 @@ func TestARotationKeepsNodesVoteAndShare(t *testing.T) {
 	fixture.Contains(t, w.tryActions(w.rotation("alice", "dave", object{"cert": w.twinOf("alice")})).Failure, "was revoked")
 	checkWarnings(t, slices.DeleteFunc(w.tryActions(w.rotation("alice", "dave", nil)).Warnings,
 		isAboutNames), "KeysAttested")
+	sameName := w.rotation("alice", "dave", object{"cert": certNamed(t, "alice")})
+	checkWarnings(t, w.tryActions(sameName).Warnings, "KeysAttested")
 
 	secret := w.latestSecret()
 	w.acceptActions(w.rotation("alice", "dave", nil))

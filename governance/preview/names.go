@@ -40,9 +40,7 @@ func (c *stateComparison) warnOfLookalikeNames() {
 			first[confusableSkeleton(p.name)] = p
 		case p.kind == "user" && c.accountOf(other.id) == c.accountOf(p.id): // a renewal
 		case c.replacesMember(p, other):
-			c.warn(KeysReplaced,
-				"Whoever has the new keys would act as %s, in place of member %s. Nothing proves a name: have %[1]s confirm the new card over a second channel.",
-				action.FormatName(p.name), action.NameWithID("", other.id))
+			c.warnOfNewKeys(p, other)
 			first[confusableSkeleton(p.name)] = p // only one can take the place
 		case other.id != p.id && p.name != "":
 			c.warn(NameTaken,
@@ -58,6 +56,15 @@ func (c *stateComparison) replacesMember(added, other namedIdentity) bool {
 	_, stays := c.rowAfter(tables.MembersCerts, other.id)
 	return added.kind == "member" && other.kind == "member" && !stays &&
 		added.name == other.name && added.name != ""
+}
+
+// warnOfNewKeys says nothing of a rotation, which has the warning KeysAttested.
+func (c *stateComparison) warnOfNewKeys(added, other namedIdentity) {
+	if tables.ReadFormer(c.tx).AfterRotations(other.id) != added.id {
+		c.warn(KeysReplaced,
+			"Whoever has the new keys would act as %s, and member %s would go. Nothing proves a name: have %[1]s confirm the new card over a second channel.",
+			action.FormatName(added.name), action.NameWithID("", other.id))
+	}
 }
 
 // accountOf returns the account that a certificate has after the proposal.

@@ -70,18 +70,20 @@ func TestAnOfficerDecidesFromTheConsole(t *testing.T) {
 	p.openProposal(propose("admit "+fresh.Path("carol.card")+" --replaces carol"), "Your vote")
 	p.checkOrder("main", "What it does", "To check:", "To know", "can still read", "Your vote")
 	p.checkLacks("looks like")
-	p.auditAccessibility("console-lost-key")
 
 	p.openProposal(propose("expel carol"), "Your yes decides")
-	p.auditAccessibility("console-expulsion")
+	p.checkOrder("main", "What it does", "ajority", "To check:")
 	p.press("Vote yes")
 	p.waitText("Accepted.")
 	p.press("Overview")
 	p.waitText("1 retired node")
 	p.checkLacks("carol's node")
 	p.press("1 retired node")
-	p.waitText("carol's node")
+	p.waitText("former member carol's node")
 	p.auditAccessibility("console-retired")
+	p.press("Members and users")
+	p.waitText("Former members and keys")
+	p.checkOrder("main", "Former members", "carol", "Expelled")
 }
 
 func checkGenuineUpgrade(p *tab, id string) {

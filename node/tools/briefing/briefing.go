@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"concordat/governance/action"
+	"concordat/governance/organisation"
 	"concordat/governance/organisation/owners"
 	"concordat/governance/preview"
 	"concordat/governance/tables"
@@ -81,6 +82,7 @@ const apiVersion = "?api-version=2024-07-01"
 type serviceState struct {
 	info    *client.ServiceInfo
 	members []client.MemberInfo
+	former  organisation.FormerList
 	users   []client.UserInfo
 	nodes   struct{ Value []nodeListing }
 }
@@ -101,6 +103,7 @@ func (s *serviceState) fetchLists(ctx context.Context, service *client.Client) e
 	s.members, errs[1] = service.Members(ctx)
 	s.users, errs[2] = service.Users(ctx)
 	errs[3] = service.GetJSON(ctx, "/gov/service/nodes"+apiVersion, &s.nodes)
+	s.former, _ = roster.FetchFormer(ctx, service) // older nodes do not tell
 	return cmp.Or(errs[:]...)
 }
 
@@ -108,13 +111,16 @@ func (s *serviceState) buildDirectory() *action.Directory {
 	d := &action.Directory{
 		Members: map[string]string{}, Users: map[string]string{}, Nodes: map[string]action.Node{},
 	}
+	for _, f := range s.former {
+		d.Members[f.MemberID] = f.Label()
+	}
 	for _, m := range s.members {
 		d.Members[m.ID] = client.NameIn(m.Cert)
 	}
 	for _, u := range s.users {
 		d.Users[u.ID] = client.NameIn(u.Cert)
 	}
-	names := owners.Of(roster.FromLists(s.members, nil))
+	names := owners.Of(roster.FromLists(s.members, nil)).AddFormer(s.former)
 	for _, n := range s.nodes.Value {
 		d.Nodes[n.ID] = n.toActionNode()
 		names.Add(n.ID, n.Operator)

@@ -36,9 +36,9 @@ type Upgrade struct {
 	To     string `json:"to,omitempty"`
 	Source string `json:"source,omitempty"`
 	// Now and Next say the same in sentences.
-	Now    string `json:"now,omitempty"`
-	Next   string `json:"next"`
-	isOpen bool
+	Now              string `json:"now,omitempty"`
+	Next             string `json:"next"`
+	isOpen, hasMoved bool
 }
 
 // The sources of the new version.
@@ -120,10 +120,11 @@ type program struct {
 var versionPattern = regexp.MustCompile(`\b\d{1,4}\.\d{1,4}\.\d{1,4}(-(dev|rc\d{1,3}))?\b`)
 
 func (u *Upgrade) describe(programs []program, own, title string) {
+	u.hasMoved = len(programs) > 0
 	for _, p := range programs {
 		parts := append(strings.Split(p.code, ":"), "")
 		isNew := slices.Contains(parts, u.Measurement) && slices.Contains(parts, u.HostData)
-		switch {
+		switch u.hasMoved = u.hasMoved && isNew; {
 		case p.version == "":
 		case isNew:
 			u.To, u.Source = p.version, SourceNode
@@ -132,9 +133,13 @@ func (u *Upgrade) describe(programs []program, own, title string) {
 		}
 	}
 	slices.SortFunc(u.From, compareVersions)
-	u.Now = "No node with other code tells its version."
-	if len(u.From) > 0 {
+	switch {
+	case u.hasMoved:
+		u.Now = "All nodes run the new code already."
+	case len(u.From) > 0:
 		u.Now = "Concordat " + strings.Join(u.From, " and ") + ", as the nodes report."
+	default:
+		u.Now = "No node with other code tells its version."
 	}
 	claims := versionPattern.FindAllString(title, -1)
 	switch {
@@ -170,7 +175,9 @@ func compareVersions(a, b string) int {
 // Title returns words such as "Upgrade from 0.4.0 to 0.5.0". A claim stands in it only as one.
 func (u *Upgrade) Title() string {
 	title := "Upgrade"
-	if len(u.From) > 0 {
+	if u.isOpen && u.hasMoved {
+		title = "Set the terms of the upgrade"
+	} else if len(u.From) > 0 {
 		title += " from " + strings.Join(u.From, " and ")
 	}
 	code := " to code " + escape.Prefix(u.Measurement+u.HostData, 8) + "…"

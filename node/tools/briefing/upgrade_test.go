@@ -38,9 +38,11 @@ func TestEachVersionComesWithWhoseWordItIs(t *testing.T) {
 			"Upgrade from 0.4.0 to code 1b1b1b1b…, which the proposer calls 0.10.0", "Nothing checks that"},
 		{[]program{old}, "?", "Back to 0.3.0",
 			"Upgrade from 0.4.0 to code 1b1b1b1b…, which the proposer calls 0.3.0", "EARLIER"},
+		{[]program{moved}, "?", "", "Set the terms of the upgrade to 0.4.1", "a trusted node reports"},
 		{[]program{{oldCode, ""}}, "?", "", "Upgrade to code 1b1b1b1b…", "unknown"},
 	} {
 		u := parseUpgrade(proposalOf(listNew, moveNew))
+		u.isOpen = true
 		u.describe(c.programs, c.own, c.title)
 		fixture.Equal(t, u.Title(), c.want)
 		fixture.Contains(t, u.Next, c.next)

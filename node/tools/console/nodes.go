@@ -56,7 +56,7 @@ type nodeList struct {
 func (c *Console) listNodes(ctx context.Context) (*nodeList, error) {
 	rows, err := c.Service.Machines(ctx)
 	l := &nodeList{Nodes: []*nodeStatus{}}
-	names := c.fetchOwners(ctx)
+	names := roster.FetchOwners(ctx, c.Service)
 	for _, n := range rows {
 		l.Nodes = append(l.Nodes, newNodeStatus(n, names))
 	}
@@ -66,12 +66,6 @@ func (c *Console) listNodes(ctx context.Context) (*nodeList, error) {
 			cmp.Compare(a.Address, b.Address), cmp.Compare(a.ID, b.ID))
 	})
 	return l, err
-}
-
-// fetchOwners returns the names of the operators. Without them nodes go by their addresses.
-func (c *Console) fetchOwners(ctx context.Context) owners.Names {
-	members, _ := c.Service.Members(ctx)
-	return owners.Of(roster.FromLists(members, nil))
 }
 
 func newNodeStatus(n client.NodeInfo, names owners.Names) *nodeStatus {

@@ -7,6 +7,7 @@ import (
 
 	"concordat/governance/organisation"
 	"concordat/node/client"
+	"concordat/node/tools/roster"
 )
 
 // participant is a member, user or operator as pages name one.
@@ -33,6 +34,14 @@ type participantList struct {
 	Members           []participantDetail `json:"members"`
 	Users             []participantDetail `json:"users"`
 	RecoveryThreshold int                 `json:"recoveryThreshold"`
+	Former            []formerMember      `json:"former"`
+}
+
+// formerMember is a member whose keys have ended.
+type formerMember struct {
+	participant
+	Why  string `json:"why"`
+	Left string `json:"left"` // RFC 3339
 }
 
 func (c *Console) listParticipants(ctx context.Context) (*participantList, error) {
@@ -50,6 +59,12 @@ func (c *Console) listParticipants(ctx context.Context) (*participantList, error
 	}
 	r := &participantList{
 		[]participantDetail{}, []participantDetail{}, info.Configuration.RecoveryThreshold,
+		[]formerMember{},
+	}
+	former, _ := roster.FetchFormer(ctx, c.Service) // older nodes do not tell
+	for _, f := range former {
+		r.Former = append(r.Former,
+			formerMember{participant{ID: f.MemberID, Name: f.Label()}, string(f.Why), f.Left})
 	}
 	for _, m := range members {
 		r.Members = append(r.Members, participantDetail{

@@ -13,6 +13,7 @@ import (
 	"concordat/ledger/base/silence"
 	"concordat/node/client"
 	"concordat/node/metrics"
+	"concordat/node/tools/roster"
 )
 
 const (
@@ -56,7 +57,7 @@ func (c *Console) fetchPlots(ctx context.Context) (*plotSet, error) {
 		}
 	}
 	fetches.Wait()
-	owners := c.fetchOwners(ctx)
+	owners := roster.FetchOwners(ctx, c.Service)
 	var names []string
 	var all [][]metricSample
 	for _, n := range list {

@@ -68,6 +68,7 @@ func (c *Console) listProposals(ctx context.Context) ([]proposalSummary, error) 
 	if err != nil {
 		return nil, err
 	}
+	members = review.WithFormer(ctx, c.Service, members)
 	list := make([]proposalSummary, 0, len(proposals))
 	for _, p := range proposals {
 		l := newProposalSummary(ctx, brief, &p, members)
@@ -110,7 +111,7 @@ type proposalDetail struct {
 	Constitution *constitutionView `json:"constitution"`
 	// Opens describes the service that the proposal would open; "" if it opens none.
 	Opens   string         `json:"opens"`
-	History []client.Event `json:"history"`
+	History []historyEvent `json:"history"`
 	// Decides tells what this member's yes would make of it; "" if that is unknown.
 	Decides  string            `json:"decides"`
 	Commands map[string]string `json:"commands"`
@@ -121,6 +122,11 @@ type memberVote struct {
 	client.Ballot
 	// SignedAt is the time that the member signed, in seconds; nil if the node does not tell.
 	SignedAt *uint64 `json:"signedAt"`
+}
+
+type historyEvent struct {
+	client.Event
+	Name string `json:"name"` // of its member, also a former one
 }
 
 // proposalRef has the id of a proposal.
@@ -143,12 +149,15 @@ func (c *Console) fetchProposal(ctx context.Context, ref proposalRef) (*proposal
 		proposalSummary: newProposalSummary(ctx, briefing.New(c.Service), listed, p.Members),
 		Constitution:    newConstitutionView(reviewed.Constitution),
 		Digest:          hexDigest(p.Text), Text: formatListing(diff.FormatProposal(p.Text)),
-		Gone: p.Gone, Preview: p.Preview, History: p.History,
+		Gone: p.Gone, Preview: p.Preview,
 		Decides: c.stateAfterYes(p.Preview), Commands: c.cliCommands(p.ID),
 	}
 	d.Arguments = unshownArguments(p, d.Steps)
 	d.Folded = review.FoldSteps(d.Steps, review.UndescribedArguments(p.Text, d.Steps))
 	d.addVotes(p, c.Member)
+	for _, e := range p.History {
+		d.History = append(d.History, historyEvent{e, p.Name(e.MemberID)})
+	}
 	if p.State != "Open" {
 		return d, nil
 	}

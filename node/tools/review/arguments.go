@@ -75,9 +75,9 @@ func omittedArguments(position int, name string, args jsondoc.Value,
 	return list
 }
 
-// isKeyOfCard reports whether the fingerprint in the sentence of an admission covers an argument.
+// isKeyOfCard reports whether the fingerprint in the sentence about a card covers an argument.
 func isKeyOfCard(name string, m jsondoc.Member) bool {
-	return name == action.Admission && m.Value.Kind() == jsondoc.String &&
+	return (name == action.Admission || name == action.Rotation) && m.Value.Kind() == jsondoc.String &&
 		slices.Contains([]string{"cert", "encryption_pub_key", "operator_cert"}, m.Name)
 }
 

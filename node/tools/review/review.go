@@ -15,6 +15,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger/base/diff"
 	"concordat/node/client"
+	"concordat/node/tools/roster"
 )
 
 // Codes of the warnings that this package adds, besides diff.IncompleteCode.
@@ -38,6 +39,17 @@ type Dossier struct {
 	Constitution *Constitution // see CompletePreview
 }
 
+// WithFormer returns members and those who left, with the status Former, so that a proposal's past
+// has names. Older nodes tell of none.
+func WithFormer(ctx context.Context, service *client.Client,
+	members []client.MemberInfo) []client.MemberInfo {
+	former, _ := roster.FetchFormer(ctx, service)
+	for _, f := range former {
+		members = append(members, client.MemberInfo{ID: f.MemberID, Cert: f.Cert, Status: "Former"})
+	}
+	return members
+}
+
 // FetchDossier fetches and reviews a proposal.
 func FetchDossier(ctx context.Context, service *client.Client, id string) (*Dossier, error) {
 	fetched, err := service.Dossier(ctx, id)
@@ -45,6 +57,7 @@ func FetchDossier(ctx context.Context, service *client.Client, id string) (*Doss
 		return nil, err
 	}
 	d := &Dossier{Dossier: fetched}
+	d.Members = WithFormer(ctx, service, d.Members)
 	if d.Preview != nil {
 		d.Constitution, err = CompletePreview(ctx, service, d.Text, d.Preview)
 	}

@@ -20,6 +20,7 @@ import (
 	"concordat/node/tools/consortium"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/founding"
+	"concordat/node/tools/review"
 	"concordat/node/tools/roster"
 )
 
@@ -286,6 +287,7 @@ func (e *eventCommand) tryProposal(ctx context.Context, text []byte) error {
 			fmt.Fprintln(e.Err, escape.Line(effect.Text))
 		}
 	}
+	review.RankWarnings(ctx, service, text, p.Warnings)
 	writeWarnings(e.Err, p.Warnings)
 	return nil
 }

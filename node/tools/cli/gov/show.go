@@ -135,7 +135,7 @@ func (a app) listProposals(ctx context.Context, service *client.Client) error {
 	}
 	members, _ := service.Members(ctx) // without them the ids stand alone
 	return a.PrintWrapped(list, func(w io.Writer) {
-		writeProposals(w, list, &client.Dossier{Members: members})
+		writeProposals(w, list, &client.Dossier{Members: review.WithFormer(ctx, service, members)})
 	})
 }
 

@@ -44,11 +44,19 @@ function RowDiff({ of: r }) {
   </div>`;
 }
 
+/** An effect. Majority and threshold are what a voter must not miss. @param {any} e */
+const effect = (e) =>
+  e.name === "numbers"
+    ? html`<li>
+        <strong><${Line} text=${e.text} /></strong>
+      </li>`
+    : html`<li><${Line} text=${e.text} /></li>`;
+
 /** What follows from the actions, by a dry run. @param {{of: any}} p */
 export const Consequences = ({ of: p }) =>
   p.effects.length + p.drops.length > 0 &&
   html`<ul class="points">
-    ${p.effects.map((/** @type {any} */ e) => html`<li><${Line} text=${e.text} /></li>`)}
+    ${p.effects.map(effect)}
     ${p.drops.length > 0 && html`<li>Open proposals that would be dropped: ${p.drops.map((/** @type {string} */ id) => html`<${Id} id=${id} /> `)}</li>`}
   </ul>`;
 

@@ -90,6 +90,8 @@ function About({ service, summary }) {
   const facts = [
     ["Service fingerprint", html`<code>${service.fingerprint}</code>`],
     ["Recoveries", String(service.recoveries)],
+    summary.shares && ["Shares", html`<${Sentence} text=${summary.shares} />`],
+    summary.former && ["Former members", html`<${Sentence} text=${summary.former} />`],
     summary.upgrade && ["Upgrade", html`<${Sentence} text=${summary.upgrade} />`],
     summary.well && setAside && ["Set aside", html`<${Sentence} text=${setAside} />`],
     powerCut && ["After a power cut", html`<${Sentence} text=${powerCut} />`],

@@ -1,7 +1,19 @@
 // @ts-check
 // Who belongs to the service.
 
-import { Badge, Code, Empty, Fault, Heading, Id, Line, Table, html, useCall } from "./shared/ui.js";
+import {
+  Badge,
+  Code,
+  Empty,
+  Fault,
+  Heading,
+  Id,
+  Line,
+  Table,
+  Time,
+  html,
+  useCall,
+} from "./shared/ui.js";
 
 /** @param {any} p @param {any} me */
 const name = (p, me) =>
@@ -36,7 +48,9 @@ export function People({ me }) {
   return html`<div>
     <${Heading} title="Members and users" />
     <${Fault} text=${error} />
-    ${all && html`<${Members} of=${all} me=${me} />`} ${all && html`<${Users} of=${all.users} />`}
+    ${all && html`<${Members} of=${all} me=${me} />`}
+    ${all?.former.length > 0 && html`<${Former} of=${all.former} />`}
+    ${all && html`<${Users} of=${all.users} />`}
   </div>`;
 }
 
@@ -58,6 +72,27 @@ function Members({ of: { members, recoveryThreshold }, me }) {
       ${shares.length > 0 && `A recovery needs ${recoveryThreshold} of ${shares.length} shares.`}
     </p>
     <${Table} label="Table of members" head=${head} rows=${rows} />
+  </section>`;
+}
+
+const endings = new Map([
+  ["expelled", "Expelled"],
+  ["removed", "Removed"],
+  ["replaced", "Keys replaced by the other members"],
+  ["rotated", "Keys rotated by itself"],
+]);
+
+/** @param {{of: any[]}} p */
+function Former({ of }) {
+  const rows = of.map((f) => [
+    name(f, null),
+    html`<${Id} id=${f.id} />`,
+    html`<${Line} text=${endings.get(f.why) ?? f.why} />`,
+    html`<${Time} at=${f.left} />`,
+  ]);
+  return html`<section>
+    <h2>Former members and keys</h2>
+    <${Table} label="Table of former members" head=${["Name", "Id", "Why", "When"]} rows=${rows} />
   </section>`;
 }
 

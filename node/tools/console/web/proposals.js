@@ -95,9 +95,9 @@ const summary = (p) => p.summary || "A proposal in a form of its own";
 /** Who proposed it, and the date that it signed. @param {{of: any}} p */
 const Origin = ({ of: p }) =>
   html`<span
-    ><${Id} id=${p.id} /> · proposed by <${Who} of=${p.proposer} />${
-      p.createdAt !== null && html` · <${Time} at=${p.createdAt * 1000} />`
-    }</span
+    ><${Id} id=${p.id} /> · proposed by ${p.proposer.status === "Former" && "former member "}<${Who}
+      of=${p.proposer}
+    />${p.createdAt !== null && html` · <${Time} at=${p.createdAt * 1000} />`}</span
   >`;
 
 /** The count of votes, with the number that is needed if the constitution gives one. @param {{of: any}} p */
@@ -280,9 +280,6 @@ function Ballot({ of: v }) {
 
 /** @param {{of: any}} p */
 function History({ of: d }) {
-  const members = [d.proposer, ...d.votes.map((/** @type {any} */ v) => v.member)];
-  /** @param {string} id */
-  const name = (id) => members.find((m) => m.id === id)?.name || id.slice(0, 8);
   return (
     d.history?.length > 0 &&
     html`<${Card} title="History">
@@ -290,7 +287,9 @@ function History({ of: d }) {
         ${d.history.map(
           (/** @type {any} */ e) =>
             html`<li class="row apart">
-              <span>${e.memberId && html`<${Line} text=${name(e.memberId)} /> `}${e.what}</span>
+              <span
+                >${e.memberId && html`<${Line} text=${e.name || e.memberId.slice(0, 8)} /> `}${e.what}</span
+              >
               <span class="soft">transaction ${e.transactionId}</span>
               ${e.createdAt && html`<span class="soft"><${Time} at=${e.createdAt * 1000} /></span>`}
             </li>`,
