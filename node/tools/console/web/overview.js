@@ -91,7 +91,10 @@ function About({ service, summary }) {
     ["Service fingerprint", html`<code>${service.fingerprint}</code>`],
     ["Recoveries", String(service.recoveries)],
     summary.shares && ["Shares", html`<${Sentence} text=${summary.shares} />`],
-    summary.former && ["Former members", html`<${Sentence} text=${summary.former} />`],
+    summary.former_members && [
+      "Former members",
+      html`<${Sentence} text=${summary.former_members} />`,
+    ],
     summary.upgrade && ["Upgrade", html`<${Sentence} text=${summary.upgrade} />`],
     summary.well && setAside && ["Set aside", html`<${Sentence} text=${setAside} />`],
     powerCut && ["After a power cut", html`<${Sentence} text=${powerCut} />`],
