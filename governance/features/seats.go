@@ -75,7 +75,8 @@ func (r *Releases) SeatRefusal(tx *kv.Tx, n *tables.NodeInfo) string {
 	}
 	for _, seat := range Seats(tx) {
 		has := r.provenSupport(seat).Features
-		lacks = slices.DeleteFunc(lacks, func(name string) bool { return !slices.Contains(has, name) })
+		lacks = slices.DeleteFunc(lacks,
+			func(name string) bool { return !slices.Contains(has, name) })
 	}
 	switch {
 	case len(lacks) == 0:

@@ -118,7 +118,7 @@ func (b *Boot) Answer() Answer {
 	base.Time = b.cfg.Now().Unix()
 	tx := b.cfg.Node.BeginTx()
 	if tx == nil {
-		// Such a node starts again and again, and would mostly say that it reads, or waits for a seat.
+		// Such a node starts again and again, and would mostly say that it reads or waits.
 		if why := b.cfg.Setback.Refusal.Reason; strings.Contains(why, RefusedCode) &&
 			!strings.Contains(base.WaitingFor, why) {
 			base.WaitingFor = strings.TrimPrefix(

@@ -117,7 +117,8 @@ func (x *replacementSearch) oldFeatures(u *tables.CodeUpgrade) []string {
 		lists = append(lists, features.OfRelease(features.Release4).Features)
 	}
 	names := slices.DeleteFunc(slices.Clone(lists[0]), func(name string) bool {
-		return slices.ContainsFunc(lists, func(l []string) bool { return !slices.Contains(l, name) })
+		return slices.ContainsFunc(lists,
+			func(l []string) bool { return !slices.Contains(l, name) })
 	})
 	return slices.Compact(slices.Sorted(slices.Values(append(names, features.Used(x.tx)...))))
 }
