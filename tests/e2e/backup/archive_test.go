@@ -150,14 +150,15 @@ func TestOldFilesLiveInTheBucket(t *testing.T) {
 	r.WriteValues(first, 3)
 	total, rounds := *ledgerMB*1_000_000, max(2, *ledgerMB/250)
 	var peak int64
-	var large, backedUp ledger.TxID
+	var large ledger.TxID
+	var backedUp ledger.Seqno // in complete files
 	for range rounds {
 		large = r.writeLarge(first, total/rounds)
 		seqno := r.snapshot(first)
 		peak = max(peak, ledgerBytes(first))
 		service.Wait(t, "the backup has the round", func() bool {
-			backedUp = fixture.Must(ledger.ParseTxID(r.backUp(first).Last))(t)
-			return backedUp.Seqno >= seqno
+			backedUp = r.backUp(first).ChunksEnd
+			return backedUp >= seqno
 		})
 		service.Wait(t, "the old files are removed", func() bool {
 			return first.OldestFile().Last >= seqno
@@ -175,12 +176,12 @@ func TestOldFilesLiveInTheBucket(t *testing.T) {
 	t.Log("a new node copies only what the bucket lacks")
 	r.snapshot(first)
 	service.Wait(t, "the first node has none of the bucket's files", func() bool {
-		return first.OldestFile().First == backedUp.Seqno+1
+		return first.OldestFile().First == backedUp+1
 	})
 	r.rangeBytes.Store(0)
 	second := r.Add(first, drill.NodeFiles{})
 	second.WaitWholeWithArchive()
-	fixture.Equal(t, second.OldestFile().First, backedUp.Seqno+1, "where its files begin")
+	fixture.Equal(t, second.OldestFile().First, backedUp+1, "where its files begin")
 	if fetched := r.rangeBytes.Load(); fetched == 0 || fetched > int64(2*chunkBytes()) {
 		t.Errorf("it fetched %d bytes", fetched)
 	}

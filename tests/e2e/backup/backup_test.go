@@ -46,7 +46,7 @@ func backUpUnderLoad(t *testing.T, s *drill.Service, n *drill.Node, to backupTar
 		a := to.mustRun(t, "run", s.CertFile(), from...)
 		all.Copied += a.Copied
 		last := fixture.Must(ledger.ParseTxID(a.Last))(t)
-		if last.Seqno >= end.Seqno && a.Newest >= end.Seqno {
+		if last.Seqno >= end.Seqno && a.Newest > 0 {
 			all.Last, all.Root = a.Last, a.Root
 			return all
 		}

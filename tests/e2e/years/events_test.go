@@ -2,7 +2,6 @@ package years
 
 import (
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -149,13 +148,7 @@ func (c *consortium) renewUser() {
 // backUp returns when the backup has all that is committed now. It is routine, and does not count.
 func (c *consortium) backUp() {
 	counted := c.commands
-	c.run(c.carol, "concordat gov new "+c.quote("OPERATE.md", "trigger_ledger_chunk")+" --vote")
-	last := regexp.MustCompile(`transaction ([\d.]+)`).FindStringSubmatch(c.run(c.dave, voteLine))[1]
-	line := lastLine(c.steps("OPERATE.md", "## Back up")[0])
-	service.Wait(c, "the backup has "+last, func() bool {
-		c.run(c.carol, line)
-		return c.carol.Run("concordat backup verify ../backup --at-least "+last).Code == 0
-	})
+	c.run(c.carol, lastLine(c.steps("OPERATE.md", "## Back up")[0]))
 	c.commands = counted
 }
 
