@@ -60,7 +60,8 @@ func appendToFile(file string, write func(io.Writer) error) error {
 	}
 	to := bufio.NewWriter(out)
 	err = write(to)
-	return cmp.Or(errors.Join(to.Flush(), out.Close()), err) // a full disk is not the source's fault
+	// A full disk comes first, since it is not the source's fault.
+	return cmp.Or(errors.Join(to.Flush(), out.Close()), err)
 }
 
 // CopyEntries implements Source.

@@ -121,7 +121,8 @@ func hasSameEntries(a, b string, end int64) bool {
 		if err != nil {
 			return false
 		}
-		sums[i], _, err = hashReader(io.NewSectionReader(file, chunkHeaderSize, end-chunkHeaderSize))
+		entries := io.NewSectionReader(file, chunkHeaderSize, end-chunkHeaderSize)
+		sums[i], _, err = hashReader(entries)
 		if errors.Join(err, file.Close()) != nil {
 			return false
 		}
@@ -197,7 +198,8 @@ func checkRestoreTarget(ctx context.Context, from Store, to string) error {
 		list = append(list, Object{Name: m.Waiting})
 		for _, o := range existing {
 			name := strings.TrimSuffix(o.Name, ignoredSuffix)
-			if !isOpenFile(name) && !slices.ContainsFunc(list, func(x Object) bool { return x.Name == name }) {
+			if !isOpenFile(name) &&
+				!slices.ContainsFunc(list, func(x Object) bool { return x.Name == name }) {
 				return foreignFileError(filepath.Join(to, folder), o.Name)
 			}
 		}

@@ -60,7 +60,8 @@ func (c *Check) scan(ctx context.Context, keepFile func(name, file string) error
 		tailFile: tailFile,
 	}
 	for _, step := range []func(context.Context) error{
-		run.loadMetadata, run.verifyChunks, run.verifyWaiting, run.verifySnapshots, run.verifyModels,
+		run.loadMetadata, run.verifyChunks, run.verifyWaiting, run.verifySnapshots,
+		run.verifyModels,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, err

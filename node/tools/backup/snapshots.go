@@ -3,7 +3,8 @@
 // A snapshot ends a chunk, so its evidence is in the next one, which often grows until the next
 // snapshot. Nodes name only their newest snapshot. So a run takes the names of older ones from the
 // evidence in its chunks. If the nodes keep no older one, it stores the newest aside, for the run
-// that gets its evidence in a chunk. Until then a restore takes it from there, if the tail proves it.
+// that gets its evidence in a chunk. Until then a restore takes it from there, if the tail proves
+// it.
 
 package backup
 

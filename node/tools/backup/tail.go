@@ -51,9 +51,9 @@ func fetchTail(ctx context.Context, from Store, file string) error {
 	return err
 }
 
-// UnpackTail writes the tail of a backup into an empty folder, as the ledger files that continue its
-// chunks. They are not verified. It reports whether there are any. It has a temporary file beside
-// that folder.
+// UnpackTail writes the tail of a backup into an empty folder, as the ledger files that continue
+// its chunks. They are not verified. It reports whether there are any. It has a temporary file
+// beside that folder.
 func UnpackTail(ctx context.Context, from Store, dir string) (bool, error) {
 	file := dir + "." + tailName
 	defer os.Remove(file)

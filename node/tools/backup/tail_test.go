@@ -89,7 +89,7 @@ func TestABackupHasThePresent(t *testing.T) {
 	}
 	last := w.id
 	w.data()
-	s.mustReach(t, to, last) // nobody has signed that one
+	s.mustReach(t, to, last) // that one is not signed
 }
 
 // The chunks that a node completes during a run are in the tail, and a restore divides them again.

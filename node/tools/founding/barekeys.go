@@ -85,7 +85,8 @@ func (k *BareKeys) Rebuild(ctx context.Context, p *Present) (*Folder, error) {
 	}
 	files := []file{{name: operatorCertFile, content: []byte(id.OperatorCert)}}
 	// A vault may give out the same certificate in another form.
-	if have, _ := readFile(f.path(memberCertFile)); string(firstCert(string(have))) != id.MemberCert {
+	have, _ := readFile(f.path(memberCertFile))
+	if string(firstCert(string(have))) != id.MemberCert {
 		files = append(files, file{name: memberCertFile, content: []byte(id.MemberCert)})
 	}
 	if err := f.createFiles(files); err != nil {

@@ -21,7 +21,8 @@ func (o *Options) namedService(state *kv.Store) (*x509.Certificate, error) {
 	tx := state.Begin()
 	defer tx.Release()
 	row, _ := tx.Map(tables.AuthorityTable).Get(tables.Z8) // a missing row certifies nothing
-	if cert := keys.CertifiedService([]byte(receipt.AuthorityEndorsement(row)), o.Service); cert != nil {
+	endorsement := []byte(receipt.AuthorityEndorsement(row))
+	if cert := keys.CertifiedService(endorsement, o.Service); cert != nil {
 		return cert, nil
 	}
 	return nil, errUncertified

@@ -32,7 +32,8 @@ type Ledger struct {
 	isWhole bool
 	isNode  bool
 	// walk calls f with the entries from a seqno on, as far as they can be read.
-	walk func(ctx context.Context, from ledger.Seqno, f func(e *ledger.Entry, raw []byte) error) error
+	walk func(ctx context.Context, from ledger.Seqno,
+		f func(e *ledger.Entry, raw []byte) error) error
 }
 
 // Hand has the ledgers at hand. It must be closed.
@@ -51,7 +52,8 @@ func (h *Hand) AddFolder(ctx context.Context, dir string) *Ledger {
 		return nil
 	}
 	l := &Ledger{name: dir, last: c.Last, isWhole: c.First == 1}
-	l.walk = func(ctx context.Context, from ledger.Seqno, f func(*ledger.Entry, []byte) error) error {
+	l.walk = func(ctx context.Context, from ledger.Seqno,
+		f func(*ledger.Entry, []byte) error) error {
 		return c.files.WalkParsed(from, func(e *ledger.Entry, it chunk.Item) error {
 			return errors.Join(ctx.Err(), f(e, it.Raw))
 		})

@@ -24,7 +24,8 @@ func rowsOf(isWhole bool, texts ...string) *governanceRows {
 	for ; len(texts) > 0; texts = texts[3:] {
 		m := ledger.MapWrites{Name: texts[0], Removes: [][]byte{[]byte(texts[1])}}
 		if texts[2] != "" {
-			m.Removes, m.Writes = nil, []ledger.Write{{Key: []byte(texts[1]), Value: []byte(texts[2])}}
+			m.Removes = nil
+			m.Writes = []ledger.Write{{Key: []byte(texts[1]), Value: []byte(texts[2])}}
 		}
 		g.apply(ledger.WriteSet{m})
 	}
@@ -83,7 +84,8 @@ func TestWhatARecoveryBringsBack(t *testing.T) {
 		}
 	}
 	// Without the beginning of the ledger, a removal still shows.
-	u := compareRows(rowsOf(false), rowsOf(false, members, "c1", "", nodes, "n1", node("Retired", "")))
+	u := compareRows(rowsOf(false),
+		rowsOf(false, members, "c1", "", nodes, "n1", node("Retired", "")))
 	fixture.Equal(t, strings.Join(u.BringsBack, ", "), "member c1, the seat of node n1")
 }
 
@@ -91,7 +93,8 @@ func TestWhatARecoveryBringsBack(t *testing.T) {
 func TestTheHandKnowsBetter(t *testing.T) {
 	dir, o := recordedService(t, "recover_twice_log")
 	other, _ := recordedService(t, "trio_log")
-	older := copyLedger(t, dir, func(name string) bool { return strings.HasPrefix(name, "ledger_1-") })
+	older := copyLedger(t, dir,
+		func(name string) bool { return strings.HasPrefix(name, "ledger_1-") })
 	o.Service, o.ServiceText = nil, ""
 	end := mustSurvey(t, o, older).Best.LastSigned
 	var h Hand

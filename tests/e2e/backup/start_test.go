@@ -56,7 +56,8 @@ sed 's/.*"value":"\([^"]*\)".*/\1/' | base64 -d |
 // Alice's key is in a vault, and she has kept only her two other keys. Each command that recovers
 // from the older of two backups names the user whom it brings back.
 func TestAVaultMemberRecoversFromAnOlderBackup(t *testing.T) {
-	alice, vault := orgs.New(t, "alice")[0], t.TempDir()
+	list, vault := orgs.New(t, "alice", "spare"), t.TempDir()
+	alice := list[0]
 	alice.Run("concordat keygen --name voter").Exits(0)
 	alice.Run("concordat keygen --name dave").Exits(0)
 	fixture.Check(t, os.Rename(alice.Path("voter_privk.pem"), filepath.Join(vault, "key.pem")))
@@ -73,11 +74,29 @@ func TestAVaultMemberRecoversFromAnOlderBackup(t *testing.T) {
 	alice.Run("concordat gov new remove_user --user dave_cert.pem --vote").Exits(0)
 	alice.Run("concordat backup run ../newer").Exits(0).Prints("no committed transaction is missing")
 
+	// The new authority is only in the tail, and proves the files before it.
+	earlier := string(fixture.File(t, alice.Path("ca_cert.pem")))
+	alice.Run("concordat gov new set_certificate_authority --vote").Exits(0)
+	service.Wait(t, "the follower has the new authority", func() bool {
+		return string(fixture.File(t, alice.Path("ca_cert.pem"))) != earlier
+	})
+	for _, from := range []string{"../newer", "../folders --ledger node/ledger"} {
+		alice.Run("concordat backup run " + from).Exits(0)
+		alice.Run("concordat backup verify " + strings.Fields(from)[0]).Exits(0)
+	}
+
 	const back = "it brings back user dave"
-	alice.Run("concordat recover plan ../older").Exits(0).Prints(back, "backup restore")
+	alice.Run("concordat recover plan ../older").Exits(0).
+		Prints(back, "the earlier certificate authority", "backup restore")
 	alice.Run("concordat recover rehearse ../older").Exits(0).Prints(back, "public recovery, proven")
 	alice.Run("concordat bench /node/version --duration 10ms --connections 1 --user-cert " +
 		vault + "/cert.pem --signer " + vault + "/sign").Exits(0)
+	spare := list[1]
+	for _, name := range []string{"member_enc_privk.pem", "operator_privk.pem"} {
+		fixture.Check(t, os.WriteFile(spare.Path(name), fixture.File(t, alice.Path(name)), 0o600))
+	}
+	spare.Run("concordat join https://" + alice.Address + " --address " + spare.Address + key).Exits(0)
+	spare.Run("concordat gov new trigger_snapshot --vote").Exits(0)
 	alice.Node.Kill()
 	alice.LoseHome()
 	for _, e := range fixture.Must(os.ReadDir(alice.Dir))(t) {

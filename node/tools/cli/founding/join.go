@@ -24,7 +24,8 @@ type joinFlags struct {
 	addressFlags
 	fingerprint string
 	yes, wait   bool
-	// These two are for a URL.
+	// These are for a URL. key names a member's key that is not in a folder of bare keys.
+	key         cmdutil.SignerFlags
 	allow       []string
 	discrepancy string
 }
@@ -43,7 +44,8 @@ func JoinCommand(base *cmdutil.App) *cobra.Command {
 			"Your `concordat follow` then votes for the opening that the invitation describes. If you run no follower, --wait does.\n\n" +
 			"After the opening, name the URL of a node, with the fingerprint that `concordat gov admit` printed. It audits the whole\n" +
 			"ledger, verifies the nodes' evidence and that the service has the keys of your card, and shows today's members, code\n" +
-			"and constitution. Exit code 3 then also means that members have not admitted you yet.",
+			"and constitution. Exit code 3 then also means that members have not admitted you yet. In a folder with only your keys it\n" +
+			"writes the rest again; name a member's key in a vault with --signer.",
 		Example: "  concordat join service.invitation --address bob.example.com:8000\n" +
 			"  concordat join service.invitation --wait\n" +
 			"  concordat join https://alice.example.com:8000 --fingerprint 3f9a-… --address dora.example.com:8000",
@@ -56,11 +58,14 @@ func JoinCommand(base *cmdutil.App) *cobra.Command {
 				join = app{base}.runJoinURL
 			} else if len(f.allow) > 0 || f.discrepancy != "" {
 				return cmdutil.Usagef("--allow and --accept-discrepancy are for a URL: leave them out")
+			} else if f.key != (cmdutil.SignerFlags{}) {
+				return cmdutil.Usagef("the folder's profile says how your member signs: leave out --member-cert, --member-key and --signer")
 			}
 			return withExitCode(join(ctx, &f, cmdutil.CredentialReader(c), args[0]))
 		},
 	}
 	f.addFlags(c)
+	f.key.AddFlags(c)
 	c.Flags().StringVar(&f.fingerprint, "fingerprint", "",
 		"the fingerprint of the invitation or service, as a member told it to you; do not ask if it matches")
 	c.Flags().BoolVar(&f.yes, "yes", false, "do not ask")

@@ -65,7 +65,7 @@ func (a app) newLateJoin(f *joinFlags, files credential.Reader,
 	if j.urls, err = ParseURLs(addresses); err != nil {
 		return nil, err
 	}
-	if j.kept, err = openKept(a.App, files); err != nil {
+	if j.kept, err = openKept(a.App, files, f.key); err != nil {
 		return nil, err
 	}
 	j.audit = newAudit(a.App, j.folder, f.allow)

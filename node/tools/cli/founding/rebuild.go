@@ -64,7 +64,7 @@ func (r *Rebuild) Run(ctx context.Context, a *cmdutil.App, c *cobra.Command,
 		return nil, err
 	}
 	defer lock.Close()
-	k, err := openKeptWith(a, cmdutil.CredentialReader(c), r.Key)
+	k, err := openKept(a, cmdutil.CredentialReader(c), r.Key)
 	if err != nil {
 		return nil, err
 	}
@@ -156,12 +156,7 @@ func adoptProfile(a *cmdutil.App, p *profile.Profile) {
 	fmt.Fprintf(a.Err, "logged in as %s, so that commands in this folder use your key\n", adopted.Name)
 }
 
-func openKept(a *cmdutil.App, files credential.Reader) (*kept, error) {
-	return openKeptWith(a, files, cmdutil.SignerFlags{})
-}
-
-func openKeptWith(a *cmdutil.App, files credential.Reader,
-	named cmdutil.SignerFlags) (*kept, error) {
+func openKept(a *cmdutil.App, files credential.Reader, named cmdutil.SignerFlags) (*kept, error) {
 	key, err := loadKey(named, files)
 	if err != nil {
 		return nil, err

@@ -62,7 +62,8 @@ func (r *approval) describeKept(ctx context.Context, n *contact) (*keptView, err
 	if k.Nodes, k.VacantSeats, err = fetchSeats(ctx, n.Client); err != nil {
 		return nil, err
 	}
-	h, closeHand := openHand(ctx, r.flags.backup.activeProfile(), r.flags.memory.Path, r.flags.backup.name)
+	h, closeHand := openHand(ctx, r.flags.backup.activeProfile(), r.flags.memory.Path,
+		r.flags.backup.name)
 	defer closeHand()
 	k.Undone = h.Undone(ctx, recoveryplan.NodeLedger(n.Client), last)
 	for _, line := range k.Undone.Lines() {

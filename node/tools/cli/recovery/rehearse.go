@@ -96,7 +96,8 @@ func (a app) runRehearsal(ctx context.Context, f *rehearseFlags, dir string) err
 	}
 	out := newRehearsalView(dir, r)
 	if r.Copy != nil {
-		out.Undone = findUndone(ctx, a.folderProfile(), []*recoveryplan.Copy{r.Copy}, f.atLeast)[r.Copy]
+		copies := []*recoveryplan.Copy{r.Copy}
+		out.Undone = findUndone(ctx, a.folderProfile(), copies, f.atLeast)[r.Copy]
 	}
 	if err := a.Print(out, out.writeText); err != nil {
 		return err

@@ -93,7 +93,8 @@ func (s *start) prepareLedger(ctx context.Context, o recoveryplan.Options) error
 	}
 	s.Warn(plan.Warnings...)
 	if plan.Best != nil {
-		undone := findUndone(ctx, s.folder.Profile, []*recoveryplan.Copy{plan.Best}, s.flags.atLeast)
+		undone := findUndone(ctx, s.folder.Profile, []*recoveryplan.Copy{plan.Best},
+			s.flags.atLeast)
 		writeUndone(s.Err, "", undone[plan.Best])
 	}
 	if !plan.Safe {
