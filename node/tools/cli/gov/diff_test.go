@@ -73,8 +73,10 @@ func TestDryRun(t *testing.T) {
 		text := fixture.Save(t, "p.json", `{"actions":[]}`)
 		flags.gov(t, "propose", text, "--dry-run").Exits(want.code).Prints(want.out).
 			PrintsStderr(want.errs)
-		fixture.SlicesEqual(t, f.asked,
-			[]string{"POST /gov/members/proposals:preview", "GET /gov/service/members"})
+		fixture.SlicesEqual(t, f.asked, []string{
+			"POST /gov/members/proposals:preview", "GET /gov/service/members",
+			"GET /gov/service/former-members",
+		})
 	}
 }
 
