@@ -87,17 +87,28 @@ func (c *Console) observe(ctx context.Context) (*health.Facts, error) {
 		t.MemberID = c.Member.ID
 	}
 	if seen := c.lastSighting.Load(); seen != nil {
-		for _, n := range seen.Nodes {
-			if url := "https://" + n.Address; n.isTrusted() && !slices.Contains(t.URLs, url) {
-				t.URLs = append(t.URLs, url)
-			}
-		}
+		t.URLs = seen.updateURLs(t.URLs)
 	}
 	f, err := health.Observe(ctx, t)
 	if err == nil {
 		f.Fault = explainOutage(f.Fault)
 	}
 	return f, err
+}
+
+// updateURLs adds the addresses of the trusted nodes, and leaves out those that have only retired
+// ones. An organisation that left may keep its node running, and nobody here can stop that.
+func (s *sighting) updateURLs(urls []string) []string {
+	onlyRetired := map[string]bool{}
+	for _, n := range s.Nodes {
+		url := "https://" + n.Address
+		was, known := onlyRetired[url]
+		onlyRetired[url] = (was || !known) && n.Status == string(tables.NodeRetired)
+		if n.isTrusted() && !slices.Contains(urls, url) {
+			urls = append(urls, url)
+		}
+	}
+	return slices.DeleteFunc(urls, func(url string) bool { return onlyRetired[url] })
 }
 
 // summarize judges the facts with each follower of the member, and returns the worst result.

@@ -105,3 +105,13 @@ func TestExplainOutage(t *testing.T) {
 	}
 	fixture.Check(t, explainOutage(nil))
 }
+
+func TestAnAddressWithOnlyRetiredNodesIsNotProbed(t *testing.T) {
+	seen := &sighting{Nodes: []*nodeStatus{
+		{Address: "new", Status: "Trusted"}, {Address: "restarted", Status: "Pending"},
+		{Address: "restarted", Status: "Retired"}, {Address: "expelled", Status: "Retired"},
+	}}
+	fixture.SlicesEqual(t,
+		seen.updateURLs([]string{"https://expelled", "https://restarted", "https://balancer"}),
+		[]string{"https://restarted", "https://balancer", "https://new"})
+}
