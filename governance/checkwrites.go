@@ -43,7 +43,7 @@ func checkWrites(tx *kv.Tx, text string, now time.Time) error {
 }
 
 // checkOverlap refuses an overlap of credentials that cannot begin now. So a vote that comes after
-// the deadline cuts off nobody.
+// the deadline fails, and ends no credential.
 func checkOverlap(tx *kv.Tx, table string, value []byte, now time.Time) error {
 	switch table {
 	case tables.AuthorityOverlapTable:

@@ -25,8 +25,8 @@ const (
 	authorityFile = "ca_cert.pem"
 	// FormerAuthorityFile keeps the replaced authorities, for the receipts of their time.
 	FormerAuthorityFile = "former_" + authorityFile
-	// overlapMargin is how long a file keeps the former authority after an overlap, since the clocks
-	// of nodes may be behind.
+	// overlapMargin is how long a file keeps the former authority after an overlap, since the
+	// clocks of nodes may be behind.
 	overlapMargin = time.Minute
 )
 

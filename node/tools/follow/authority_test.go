@@ -118,9 +118,10 @@ func TestAFileFollowsAnOverlap(t *testing.T) {
 		certs, ids = append(certs, string(cert)), append(ids, keyID(cert))
 	}
 	former, next, third, now := certs[0], certs[1], certs[2], time.Now()
-	s := resumeState{Authorities: ids[:2], VotedAuthority: next, VotedOverlap: &tables.FormerAuthority{
+	s := resumeState{Authorities: ids[:2], VotedAuthority: next}
+	s.VotedOverlap = &tables.FormerAuthority{
 		Cert: former, Until: tables.Deadline(now.Format(time.RFC3339)),
-	}}
+	}
 	after := now.Add(overlapMargin)
 	fixture.Equal(t, s.dueAuthorities([]byte(former), now), former+next)
 	fixture.Equal(t, s.dueAuthorities([]byte(former+next), now), "")

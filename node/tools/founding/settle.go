@@ -37,7 +37,8 @@ func (f *Folder) Settle(p *Present, at *Addresses, seeds []string) error {
 	case p.Authority == "": // the follower keeps this one current
 		f.Profile.ServiceCert = f.path(path.Join(followerDir, serviceCertFile))
 	default:
-		if err := f.replaceFile(AuthorityFile, []byte(cmp.Or(p.authorities, p.Authority))); err != nil {
+		text := cmp.Or(p.authorities, p.Authority)
+		if err := f.replaceFile(AuthorityFile, []byte(text)); err != nil {
 			return err
 		}
 		f.Profile.ServiceCert = f.path(AuthorityFile)

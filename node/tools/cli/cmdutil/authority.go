@@ -6,11 +6,11 @@ package cmdutil
 import (
 	"bytes"
 	"context"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
+	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/client/profile"
@@ -19,6 +19,9 @@ import (
 
 // authorityTimeout bounds the question for the authorities, which only prepares later commands.
 const authorityTimeout = 2 * time.Second
+
+// maxAuthorityFile bounds a file with two authorities, in bytes.
+const maxAuthorityFile = 2 * keys.MaxPEM
 
 // followAuthority updates the ca_cert.pem of the active profile, if the command trusts that. cert
 // is its content, and service a client that trusts nothing else.
@@ -38,7 +41,8 @@ func (s *ServiceFlags) followAuthority(service *client.Client, cert []byte) {
 	if err != nil || !continuesOverlap(cert, shown) { // the command reports a silent service
 		return
 	}
-	if present, err := os.ReadFile(s.Cert); err != nil || !bytes.Equal(present, cert) {
+	present, err := textfile.ReadBounded(s.Cert, maxAuthorityFile)
+	if err != nil || !bytes.Equal(present, cert) {
 		return // it has more than certificates, or has just changed
 	}
 	if err := follow.ReplaceAuthorities(s.Cert, cert, string(shown)); err != nil {
