@@ -3,6 +3,7 @@ package years
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"strings"
 	"syscall"
@@ -26,9 +27,16 @@ type consortium struct {
 	folders, members []*orgs.Org
 	// unseated is a member whose node may be waiting for a vote, or nil.
 	unseated *orgs.Org
-	// trusted is the first ca_cert.pem, or the service's certificate until there is one.
-	trusted []byte
-	load    *load
+	// expelled is a former member whose node and follower go on running, or nil.
+	expelled *orgs.Org
+	// needsAuthority says that former members were a majority, and could open the authority's key.
+	needsAuthority bool
+	// trusted is the user's ca_cert.pem, or the service's certificate until there is one.
+	// formerAuthority is that file before the authority was replaced.
+	trusted, formerAuthority []byte
+	// nextProgram is what members upgrade to, "" for today's program.
+	nextProgram string
+	load        *load
 
 	// proposal and fingerprint are what commands last printed, for ID and FINGERPRINT.
 	proposal, fingerprint string
@@ -106,11 +114,28 @@ func (c *consortium) checkWell() {
 	c.load.start(c.members, c.trusted)
 	c.load.awaitCommits()
 	alive := fmt.Sprintf("%d of %[1]d alive", len(c.members))
+	verdict := "open, and all is well"
+	if c.needsAuthority {
+		verdict = "set_certificate_authority"
+	}
 	for _, o := range c.members {
-		c.await(o, "concordat status", "open, and all is well", alive, "needs no person",
-			"nothing waits for you")
+		c.await(o, "concordat status", verdict, alive, "needs no person", "nothing waits for you")
 		o.WaitFollowing()
 	}
+	if c.expelled != nil {
+		c.checkServesNoUser(c.expelled)
+	}
+}
+
+// checkServesNoUser demands that a node still runs, and refuses a read that it could answer.
+func (c *consortium) checkServesNoUser(o *orgs.Org) {
+	c.Helper()
+	node := fixture.Must(client.New(client.Options{
+		URL: "https://" + o.Address, ServiceCert: c.trusted, Identity: c.load.identity,
+	}))(c)
+	defer node.Close()
+	a := fixture.Must(node.Do(c.Context(), "GET", "/app/notes/1", nil, nil))(c)
+	fixture.Equal(c, a.Status, http.StatusServiceUnavailable, string(a.Body))
 }
 
 // cutPower kills all nodes and followers at once.
@@ -147,16 +172,18 @@ func (c *consortium) checkConstitution() {
 	})
 }
 
-// audit checks every write, the first receipt and the whole history, with the first ca_cert.pem.
+// audit checks every write, the first receipt and the whole history. The user's ca_cert.pem has
+// both authorities.
 func (c *consortium) audit(powerCuts int) {
 	c.load.checkAll()
 	c.checkConstitution()
 	for _, o := range c.members {
-		fixture.Equal(c, string(fixture.File(c, o.Path("ca_cert.pem"))), string(c.trusted), o.Name)
+		fixture.Contains(c, string(c.trusted), string(fixture.File(c, o.Path("ca_cert.pem"))))
 	}
 	c.cutPower()
 	c.copyFile(c.user.Path("receipt.json"), c.carol.Path("receipt.json"))
-	c.runSection("DEPLOY.md", "## Verify a receipt", "# alice", "# carol")
+	c.runSection("DEPLOY.md", "## Verify a receipt", "# alice", "# carol",
+		"receipt.json --service-cert ", "receipt.json --service-cert ../user/")
 	history := c.carol.Run("concordat ledger show node/ledger --governance --replay --output json " +
 		"--service-cert ca_cert.pem").Exits(0).Prints("the upgrade is complete").Out
 	fixture.Equal(c, strings.Count(history, `"kind":"approved_opening"`), powerCuts)

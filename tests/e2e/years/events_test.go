@@ -9,14 +9,9 @@ import (
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/manual"
-	"concordat/tests/service"
 )
 
-const (
-	exitRefused = 4
-	seated      = "this node is part of the service"
-	upgraded    = "The upgrade is complete."
-)
+const exitRefused = 4
 
 func (c *consortium) found() {
 	for _, o := range c.members {
@@ -33,6 +28,7 @@ func (c *consortium) deployApp() {
 	for _, name := range []string{"dave_cert.pem", "dave_privk.pem", "receipt.json"} {
 		c.copyFile(c.alice.Path(name), c.user.Path(name))
 	}
+	fixture.Check(c, os.WriteFile(c.user.Path("ca_cert.pem"), c.trusted, 0o600))
 	c.load.signIn(c.user.Path("dave"))
 	c.load.start(c.members, c.trusted)
 	c.load.awaitCommits()
@@ -92,63 +88,20 @@ func (c *consortium) moveBob() {
 	c.runStep(steps[1])
 }
 
-// expelAlice leaves her node and follower running until the next event. They must do no harm.
+// expelAlice leaves her node and follower running to the end. They must do no harm.
 func (c *consortium) expelAlice() {
 	c.members = []*orgs.Org{c.carol, c.dave, c.newBob}
 	c.runSection("GOVERN.md", "## Expel an organisation")
+	c.expelled, c.needsAuthority = c.alice, true
 	c.checkWell()
 	c.checkShutOut(c.alice)
 	c.backUp() // the last backup continues this one, several services later
 }
 
-func (c *consortium) upgradeLines() (propose, plan string) {
-	steps := c.steps("OPERATE.md", "## Upgrade without downtime")
-	return lastLine(steps[0]), lastLine(steps[1])
-}
-
-// upgrade goes to this program with one more byte, which is other code.
-func (c *consortium) upgrade() {
-	c.alice.Node.Kill()
-	next := fixture.Save(c, "concordat", append(fixture.File(c, service.Binary(c)), 0))
-	fixture.Check(c, os.Chmod(next, 0o755))
-	propose, plan := c.upgradeLines()
-	c.carol.Program = next
-	c.run(c.carol, propose)
-	c.accept(c.dave)
-	for _, o := range c.members {
-		c.stop(o.Node)
-		o.Program = next
-		c.run(o, upLine)
-		o.Node.WaitOutput(seated)
-		c.awaitAllAlive()
-	}
-	c.await(c.carol, plan, upgraded)
-}
-
-// awaitAllAlive is what an operator does before a restart. Others' alerts may be open meanwhile.
-func (c *consortium) awaitAllAlive() {
-	c.Helper()
-	c.awaitServing()
-	service.Wait(c, "all nodes are alive", func() bool {
-		return strings.Contains(c.carol.Run("concordat status").Out, "3 of 3 alive, 1 failure left")
-	})
-}
-
-func (c *consortium) renewUser() {
-	c.alice.Node.Kill()
-	c.runSection("GOVERN.md", "## Renew a user's certificate")
-	c.load.signIn(c.user.Path("dave2"))
-	const read = "concordat call /app/notes/1 --cert ../user/dave_cert.pem --key ../user/dave_privk.pem"
-	c.await(c.carol, strings.ReplaceAll(read, "dave", "dave2"), "pay the rent", c.load.account)
-	service.Wait(c, "the old certificate ends", func() bool {
-		return strings.Contains(c.carol.Run(read).Errs, "401")
-	})
-}
-
-// backUp returns when the backup has all that is committed now. It is routine, and does not count.
+// backUp is routine, and does not count.
 func (c *consortium) backUp() {
 	counted := c.commands
-	c.run(c.carol, lastLine(c.steps("OPERATE.md", "## Back up")[0]))
+	c.runStep(c.inFolder(c.carol, c.steps("OPERATE.md", "## Back up")[0]))
 	c.commands = counted
 }
 

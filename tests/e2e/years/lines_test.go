@@ -44,6 +44,12 @@ func lastLine(step manual.Step) string {
 	return lines[len(lines)-1]
 }
 
+// inFolder returns a block of one line for one organisation.
+func (c *consortium) inFolder(o *orgs.Org, step manual.Step) manual.Step {
+	step.Script = "# " + o.Name + "\n" + lastLine(step)
+	return step
+}
+
 // inAllFolders returns a block of one line for all present members.
 func (c *consortium) inAllFolders(step manual.Step) manual.Step {
 	var names []string

@@ -28,23 +28,6 @@ func (c *consortium) foundWithFourth() {
 	c.found()
 }
 
-// upgradeFourth takes one vote, and one restart of each organisation.
-func (c *consortium) upgradeFourth() {
-	propose, plan := c.upgradeLines()
-	c.bob.Program = ""
-	c.run(c.bob, propose)
-	c.accept(c.carol)
-	for _, o := range c.members {
-		c.stop(o.Node)
-		o.Program = ""
-		c.run(o, upLine)
-		o.Node.WaitOutput(seated)
-		c.awaitAllAlive()
-	}
-	c.await(c.bob, plan, upgraded)
-	c.checkConstitution()
-}
-
 func (c *consortium) foundWithThird() {
 	c.install(revision.Third)
 	c.found()
@@ -58,7 +41,7 @@ func (c *consortium) upgradeThird() {
 		o.StartFollower()
 	}
 	c.upgradeNodes(false)
-	c.updateApp()
+	c.adoptFeatures()
 }
 
 // upgradeNodes restarts the founder's node last, which is likely to be the primary. The first
@@ -87,7 +70,7 @@ func (c *consortium) upgradeNodes(isUnattended bool) {
 	if isUnattended {
 		c.voteUntil(propose, func() bool { return strings.Contains(c.bob.Run(plan).Out, upgraded) })
 	}
-	c.await(c.bob, plan, upgraded)
+	c.endTrial()
 	c.checkConstitution()
 }
 
@@ -107,16 +90,6 @@ func (c *consortium) voteUntil(propose string, isDone func() bool) {
 	})
 }
 
-// updateApp deploys today's template, which names authors by account and no longer by certificate.
-// That is no part of the upgrade, and does not count.
-func (c *consortium) updateApp() {
-	counted := c.commands
-	c.run(c.bob, "concordat app new notes")
-	c.run(c.bob, "concordat app deploy notes --vote")
-	c.accept(c.carol)
-	c.commands = counted
-}
-
 func (c *consortium) foundAndUpgradeSecond() {
 	c.install(revision.Second)
 	c.foundByHand()
@@ -133,7 +106,6 @@ func (c *consortium) foundAndUpgradeSecond() {
 		c.run(o, strings.Replace(convert, "FILE", "node/config.json --platform virtual", 1))
 	}
 	c.upgradeNodes(true)
-	c.updateApp()
 
 	for _, o := range c.members {
 		c.copyFile(o.Path(o.Name+"_privk.pem"), o.Path("member_privk.pem"))
@@ -141,12 +113,9 @@ func (c *consortium) foundAndUpgradeSecond() {
 	}
 	c.runSection("spec/upgrade.md", "### Services that were founded by hand")
 	c.trusted = fixture.File(c, c.alice.Path("ca_cert.pem"))
-	for _, o := range c.members {
-		c.stop(o.Node)
-		c.run(o, upLine)
-		o.Node.WaitOutput(seated)
-		c.awaitAllAlive()
-	}
+	c.copyFile(c.alice.Path("ca_cert.pem"), c.user.Path("ca_cert.pem"))
+	c.restartAll("")
+	c.adoptFeatures()
 	// A receipt from before the authority verifies only with the first service's certificate.
 	c.await(c.alice, `concordat call /app/notes/2 --as dave --method PUT --data '{"text": "more"}' `+
 		"--receipt ../user/receipt.json")

@@ -40,33 +40,35 @@ var (
 	lostKeys  = event{"one loses its laptop", (*consortium).replaceBob, 4}
 	move      = event{"a node moves", (*consortium).moveBob, 2}
 	expulsion = event{"the founder leaves", (*consortium).expelAlice, 1}
-	renewal   = event{"a user renews", (*consortium).renewUser, 2}
+	// The authority takes three commands, the user two, each of two organisations three, and a
+	// follower one.
+	rotation  = event{"every credential changes", (*consortium).rotateCredentials, 12}
+	wayBack   = event{"an upgrade, and back", (*consortium).upgradeAndGoBack, 1 + 2*seats}
+	upgrade   = event{"the upgrade again", (*consortium).upgradeAgain, seats + 1}
 	lostDisks = event{"all disks are lost", (*consortium).loseDisks, 3}
 )
 
-// Services before 0.4.0 upgrade first, since their constitutions lack the actions of other events.
+// Older services upgrade first, since their constitutions lack the actions of other events.
 var lives = map[string][]event{
 	"today": {
 		{"three found it", (*consortium).found, noBudget},
-		admission, lostKeys, move, expulsion,
-		{"an upgrade", (*consortium).upgrade, 1 + seats},
-		renewal, lostDisks,
+		admission, lostKeys, move, expulsion, rotation, wayBack, upgrade, lostDisks,
 	},
 	"0.4.0": {
 		{"three found it", (*consortium).foundWithFourth, noBudget},
-		{"an upgrade", (*consortium).upgradeFourth, 1 + seats},
-		admission, lostKeys, move, expulsion, renewal, lostDisks,
+		wayBack, upgrade,
+		admission, lostKeys, move, expulsion, rotation, lostDisks,
 	},
 	"0.3.0": {
 		{"three found it", (*consortium).foundWithThird, noBudget},
-		// There are two proposals, and followers restart before nodes.
-		{"an upgrade", (*consortium).upgradeThird, 2 + 2*seats},
-		admission, lostKeys, move, expulsion, renewal, lostDisks,
+		// There are two proposals, followers restart before nodes, and a vote ends the trial.
+		{"an upgrade", (*consortium).upgradeThird, 3 + 2*seats},
+		admission, lostKeys, move, expulsion, rotation, lostDisks,
 	},
 	"0.2.0": {
 		// That release cannot come back from a power cut by itself.
 		{"three found and upgrade it", (*consortium).foundAndUpgradeSecond, noBudget},
-		admission, lostKeys, move, expulsion, renewal, lostDisks,
+		admission, lostKeys, move, expulsion, rotation, lostDisks,
 	},
 }
 
