@@ -34,7 +34,7 @@ func (r *dryRun) checkAuthority(after *stateSummary) {
 func (r *dryRun) warnOfNewAuthority() {
 	if _, overlaps := r.Tx.WriteSet().Single(tables.AuthorityOverlapTable); overlaps {
 		row, _, _ := tables.RequestedOverlap.Get(r.Tx) // the proposal fails with a bad row
-		r.addEffect("certificateAuthority", "The service would announce a new certificate authority. Clients of either one could connect until "+row.Until.String()+".")
+		r.addEffect("certificateAuthority", "The service would announce a new certificate authority. Clients of either one could connect until %s.", row.Until)
 		r.warn(AuthorityEnds, "At %s, clients and pins that have only the present ca_cert.pem would be cut off; followers update their own. Until then, whoever can open the present key could still pose as the service.", row.Until)
 		return
 	}
