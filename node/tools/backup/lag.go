@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,10 +57,8 @@ func (r *jobRun) measureLag(ctx context.Context) {
 	if r.tail != nil {
 		lag.Newest = r.tail.signedAt
 	}
-	lag.Tail, lag.TailErr = r.From.TailAfter(ctx, r.result.Last.Seqno)
-	if from, ok := r.From.(*Remote); ok && lag.TailErr == nil && lag.Missing == 0 {
-		lag.TailErr = from.checkPrimary(ctx)
-	}
+	rest, err := r.From.TailAfter(ctx, r.result.Last.Seqno)
+	lag.Tail, lag.TailErr = rest, cmp.Or(err, lag.TailErr)
 }
 
 // SignedAt reports whether an entry is a signature transaction, and when it was made.
@@ -122,10 +121,8 @@ func (r *Remote) TailAfter(ctx context.Context, after ledger.Seqno) (rest Tail, 
 	if err != nil {
 		return rest, fmt.Errorf("how far the service is: %w", err)
 	}
-	if primary := r.findPrimary(ctx); primary != nil {
-		if id, err := primary.committedSoon(ctx); err == nil && id.Seqno > last.Seqno {
-			last = id
-		}
+	if id := r.committedAtPrimary(ctx); id.Seqno > last.Seqno {
+		last = id
 	}
 	if last.Seqno <= after {
 		return rest, nil

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -163,8 +164,8 @@ func (r *Remote) findPrimary(ctx context.Context) *Remote {
 		}
 		for _, at := range nodes[i].Interfaces {
 			node := &Remote{Client: r.Client.At("https://" + at.Address)}
-			if _, err := node.Committed(ctx); err == nil {
-				r.primary.node = node
+			if id, err := node.Committed(ctx); err == nil {
+				r.primary.node, r.primary.committed = node, id
 				return
 			}
 		}
@@ -172,11 +173,33 @@ func (r *Remote) findPrimary(ctx context.Context) *Remote {
 	return r.primary.node
 }
 
-// committedSoon is Committed within probeTimeout.
-func (r *Remote) committedSoon(ctx context.Context) (ledger.TxID, error) {
-	ctx, stop := context.WithTimeout(ctx, probeTimeout)
-	defer stop()
-	return r.Committed(ctx)
+// committedAtPrimary returns how far the primary is, or was when it last answered; zero for none.
+func (r *Remote) committedAtPrimary(ctx context.Context) ledger.TxID {
+	if primary := r.findPrimary(ctx); primary != nil {
+		ctx, stop := context.WithTimeout(ctx, probeTimeout)
+		defer stop()
+		if id, err := primary.Committed(ctx); err == nil {
+			return id
+		}
+	}
+	return r.primary.committed
+}
+
+// awaitPresent returns an error unless TailAfter will cover all that is committed now. A node whose
+// primary does not answer this machine has to catch up with it, as a linearizable read makes it.
+func (r *Remote) awaitPresent(ctx context.Context) error {
+	if err := r.checkPrimary(ctx); err != nil || r.findPrimary(ctx) != nil {
+		return err
+	}
+	a, err := r.Client.Do(ctx, http.MethodGet, "/node/network",
+		http.Header{"X-Concordat-Read": {"linearizable"}}, nil)
+	if err == nil {
+		err = a.Err()
+	}
+	if err != nil {
+		return fmt.Errorf("the node may be behind its primary, which does not answer (%w): name another node with --url", err)
+	}
+	return nil
 }
 
 // checkPrimary returns an error if the node knows no primary, also after the time of an election.

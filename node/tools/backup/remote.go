@@ -26,7 +26,8 @@ type Remote struct {
 	// primary is the client's primary, if it answered when it was first needed.
 	primary struct {
 		sync.Once
-		node *Remote
+		node      *Remote
+		committed ledger.TxID // in that answer
 	}
 
 	// For Entries.

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"concordat/ledger"
@@ -285,5 +286,43 @@ func TestANodeThatSendsNoTail(t *testing.T) {
 	fixture.Fails(t, r.Lag.CopyErr, "does not send entry 6")
 	if r.Last != had || r.Lag.Missing != 2 {
 		t.Errorf("%+v", r)
+	}
+}
+
+// A node names a primary that the run cannot reach, and has committed no more than the backup has.
+func TestANodeThatIsBehindItsPrimary(t *testing.T) {
+	for _, catchesUp := range []bool{false, true} {
+		w, s, to := withTail(t)
+		var committed atomic.Value
+		committed.Store(w.id)
+		present := w.write(false)
+		node := fakeRemote(t, func(out http.ResponseWriter, q *http.Request) {
+			isLinearizable := q.Header.Get("X-Concordat-Read") != ""
+			if isLinearizable && catchesUp {
+				committed.Store(present)
+			}
+			switch {
+			case isLinearizable && !catchesUp:
+				out.WriteHeader(http.StatusServiceUnavailable)
+				fmt.Fprint(out, `{"error":{"code":"ReadNotConfirmed","message":"Not in time."}}`)
+			case q.URL.Path == "/node/network":
+				fmt.Fprint(out, `{"primary_id":"far"}`)
+			case q.URL.Path == "/node/commit":
+				fmt.Fprintf(out, `{"transaction_id":"%s"}`, committed.Load())
+			case q.URL.Path == "/node/model_files":
+				out.WriteHeader(http.StatusNotFound)
+			default:
+				out.WriteHeader(http.StatusNotFound)
+				fmt.Fprint(out, `{"error":{"code":"ResourceNotFound","message":"No such file."}}`)
+			}
+		})
+		j := &Job{From: node, To: to, Staging: t.TempDir(), ServiceCert: s.cert}
+		r := fixture.Must(j.Run(t.Context()))(t)
+		if catchesUp { // the run then asks it for the present
+			fixture.Check(t, r.Lag.TailErr)
+			fixture.Fails(t, r.Lag.CopyErr, "does not send entry 6")
+		} else {
+			fixture.Fails(t, r.Lag.TailErr, "may be behind its primary")
+		}
 	}
 }

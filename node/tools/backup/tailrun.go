@@ -119,6 +119,9 @@ func (r *jobRun) auditStaged(file string) (*stagedTail, error) {
 // continues that one.
 func (r *jobRun) fetchNewerTail(ctx context.Context, dir string) (next *stagedTail,
 	isContinued bool, err error) {
+	if from, ok := r.From.(*Remote); ok { // a node that is behind still gives what it has
+		r.result.Lag.TailErr = from.awaitPresent(ctx)
+	}
 	present, err := r.From.TailAfter(ctx, seqnoOf(r.verified))
 	if err != nil {
 		return nil, false, sourceError{err}
