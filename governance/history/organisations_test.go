@@ -2,8 +2,10 @@ package history_test
 
 import (
 	"crypto/rand"
+	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"concordat/governance/tables"
 	"concordat/ledger/keys"
@@ -95,4 +97,18 @@ func TestForgedReservedSeats(t *testing.T) {
 			t.Errorf("want %q, got %q", want, discrepancies(events))
 		}
 	}
+}
+
+// The constitution notes when a member leaves, also on a node that records no clock.
+func TestAnExpulsionOnANodeOfAnEarlierRelease(t *testing.T) {
+	w, _ := newAdmittingWorld(t)
+	w.engine.Node.Now = func() time.Time { return time.Unix(int64(w.clock)+2, 0) }
+	id := w.propose("alice", `{"actions":[{"name":"expel_organisation","args":{"member_id":"`+
+		w.people["dave"].id+`"}}]}`)
+	w.vote("alice", id, yes)
+	w.tamper = withoutInputs
+	w.vote("bob", id, yes)
+	events := w.replayEvents()
+	fixture.Contains(t, strings.Join(events[len(events)-1].Effects, "\n"), "former member dave")
+	fixture.SlicesEqual(t, discrepancies(events), nil)
 }

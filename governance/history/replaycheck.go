@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"concordat/governance/organisation"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
@@ -55,7 +56,7 @@ func (x *entryCheck) replayAtPossibleTimes(c *proposalChange, q ReplayRequest) {
 		return
 	}
 	first, signed := *x.event, q.Time
-	for _, delay := range []time.Duration{usualSendDelay, timeLockDelay} {
+	for _, delay := range append(x.departureDelays(signed), usualSendDelay, timeLockDelay) {
 		*x.event, q.Time = before, signed.Add(delay)
 		if x.runReplay(c, q); !explained() {
 			continue
@@ -66,6 +67,20 @@ func (x *entryCheck) replayAtPossibleTimes(c *proposalChange, q ReplayRequest) {
 		return
 	}
 	*x.event = first
+}
+
+// departureDelays returns how long after a signature the entry says that a member left, if one did.
+// The constitution took that time from the node's clock.
+func (x *entryCheck) departureDelays(signed time.Time) []time.Duration {
+	for _, r := range x.changedRows(tables.FormerMembersTable) {
+		var row organisation.Former
+		_ = jsondoc.Unmarshal(r.after, &row) // describeFormerMember reports a bad row
+		left, err := time.Parse(time.RFC3339, row.Left)
+		if err == nil && row.ProposalID == x.event.Proposal {
+			return []time.Duration{left.Sub(signed)}
+		}
+	}
+	return nil
 }
 
 // signedTime returns the time of the request's signature. The older form has none: then it is the
