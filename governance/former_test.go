@@ -192,6 +192,24 @@ func TestAnotherThresholdStaysAsItIs(t *testing.T) {
 	fixture.Equal(t, w.threshold(), 2)
 }
 
+// Programs up to 0.4.0 name the threshold in an action of its own, before the event.
+func TestAThresholdThatTheProposalSetsStays(t *testing.T) {
+	set := func(n int) string {
+		return actionJSON("set_recovery_threshold", object{"recovery_threshold": n})
+	}
+	w := openOrganisations(t)
+	w.acceptActions(set(3))
+	w.acceptActions(set(2), w.admission("dave", nil))
+	fixture.Equal(t, w.threshold(), 2)
+	w.activate(t, "dave")
+	w.acceptByAll("alice bob carol", set(3), w.expulsion("dave"))
+	fixture.Equal(t, w.threshold(), 3)
+	// That holds for no later proposal.
+	w.acceptActions(set(2))
+	w.acceptActions(w.admission("erin", nil))
+	fixture.Equal(t, w.threshold(), 3)
+}
+
 func TestAMemberWithoutANode(t *testing.T) {
 	w := openOrganisations(t)
 	w.acceptActions(w.admission("dave", object{"no_node": true}))

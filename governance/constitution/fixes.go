@@ -26,7 +26,7 @@ var fixes = []Fix{
 	{"actions.js", "large integers in rows stay exact", []string{"bufToStr(row), exact)"}},
 	{"actions.js", "forwarding_required is optional", []string{"op.forwarding_required !== undefined"}},
 	{"actions.js", "applications get the query as it was sent", []string{`"raw_query"`}},
-	{"organisations.js", "a recovery threshold of more than half stays so", []string{"followThreshold", "checkThreshold(args.recovery_threshold)"}},
+	{"organisations.js", "a recovery threshold of more than half stays so", []string{"followThreshold", "checkThreshold(args.recovery_threshold)", "isThresholdSet", "Object.create(original)"}},
 	{"organisations.js", "a member without a node is admitted and expelled like any other", []string{"no_node", "findOperator(member)"}},
 	{"organisations.js", "the service remembers why a member left", []string{"recordReason"}},
 	{"recovery.js", "a certificate authority can last beside the next", []string{"checkOverlap", "requestOverlap"}},

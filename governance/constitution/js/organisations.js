@@ -154,6 +154,9 @@
     }
   };
 
+  // An earlier action of this proposal has set the threshold. Each proposal runs the file anew.
+  let isThresholdSet = false;
+
   /**
    * Sets the threshold for the members after an event, before that takes place. One that is more
    * than half of the participants stays so, unless the proposal names another. It rises only as far
@@ -167,9 +170,11 @@
     const active = stay.filter(({ status }) => status === "Active").length;
     const isMajority = now === majorityOf(all.length) || get("service.threshold_behind") === now;
     const majority = majorityOf(stay.length + Number(comes));
-    const next = Number(named ?? (isMajority ? Math.min(majority, Math.max(now, active)) : now));
+    const next = Number(named ?? (isMajority && !isThresholdSet ? Math.min(majority, Math.max(now, active)) : now));
     if (next !== now) {
+      const wasSet = isThresholdSet;
       action("set_recovery_threshold").apply({ recovery_threshold: next }, proposalId);
+      isThresholdSet = wasSet;
     }
     if (isMajority && next < majority && next >= active) {
       behind.set(keyOf(), ccf.strToBuf(String(next)));
@@ -336,7 +341,7 @@
 
   actions.set("admit_organisation", new Action(checkAdmission, admit));
 
-  // ---- what CCF's actions mean for reserved seats -----------------------------
+  // ---- what CCF's actions mean for the threshold and for reserved seats --------
 
   /** @type {(name: string, first: (args: Record<string, unknown>) => void) => void} */
   const precede = (name, first) => {
@@ -344,14 +349,19 @@
     if (original === undefined) {
       return;
     }
-    actions.set(
-      name,
-      new Action(original.validate, (args, proposalId) => {
-        first(args ?? {});
-        original.apply(args, proposalId);
-      }),
-    );
+    /** @type {Action["apply"]} */
+    const apply = (args, proposalId) => {
+      first(args ?? {});
+      original.apply(args, proposalId);
+    };
+    actions.set(name, Object.assign(Object.create(original), { apply }));
   };
+
+  for (const name of ["set_recovery_threshold", "set_service_configuration"]) {
+    precede(name, ({ recovery_threshold }) => {
+      isThresholdSet ||= typeof recovery_threshold === "number";
+    });
+  }
 
   // A reserved seat has the id of its operator.
   precede("remove_node", ({ node_id }) => releaseSeat(plain(node_id)));
