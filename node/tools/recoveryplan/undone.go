@@ -64,26 +64,27 @@ var codeTables = []string{
 
 // ruleTables are those of which a person is told only that they differ, and in these words.
 var ruleTables = map[string]string{
-	tables.Constitution:       "constitution",
-	tables.ServiceConfigTable: "recovery threshold or configuration of the service",
-	tables.ModulesTable:       "application",
-	tables.EndpointsTable:     "application",
-	tables.BuiltinAppTable:    "application",
-	tables.ModelsTable:        "list of models",
-	tables.JWTIssuersTable:    "list of token issuers",
-	tables.CACertBundlesTable: "list of authorities of token issuers",
-	tables.UsersInfo:          "data of users, such as their roles",
-	tables.NodesReplacement:   "list of operators whose nodes need no vote",
-	tables.RecoveryApproval:   "rule for approvals of recoveries",
-	tables.NodesSNPTCB:        "rule for firmware",
-	tables.NodesSNPUVM:        "rule for firmware",
-	tables.NodesIntelTCB:      "rule for firmware",
+	tables.Constitution:         "constitution",
+	tables.ServiceConfigTable:   "recovery threshold or configuration of the service",
+	tables.ModulesTable:         "application",
+	tables.EndpointsTable:       "application",
+	tables.BuiltinAppTable:      "application",
+	tables.ModelsTable:          "list of models",
+	tables.JWTIssuersTable:      "list of token issuers",
+	tables.CACertBundlesTable:   "list of authorities of token issuers",
+	tables.UsersInfo:            "data of users, such as their roles",
+	tables.NodesReplacement:     "list of operators whose nodes need no vote",
+	tables.FollowerKeyRuleTable: "rule for the keys of followers",
+	tables.RecoveryApproval:     "rule for approvals of recoveries",
+	tables.NodesSNPTCB:          "rule for firmware",
+	tables.NodesSNPUVM:          "rule for firmware",
+	tables.NodesIntelTCB:        "rule for firmware",
 }
 
 // namedTables are those whose rows are told one by one.
 var namedTables = append([]string{
 	tables.MembersInfo, tables.MembersEncryption, tables.UsersCerts, tables.NodesInfo,
-	tables.AuthorityTable,
+	tables.AuthorityTable, tables.FollowerKeysTable, tables.UsersOverlaps,
 }, codeTables...)
 
 // governanceRows has what a part of a ledger wrote last to these tables.
@@ -153,12 +154,14 @@ func compareRows(kept, later *governanceRows) *Undone {
 	c.now.overlay(kept)
 	c.now.overlay(later)
 	c.compareMembers()
+	c.compareFollowerKeys()
 	c.compareNodes()
 	c.compareAuthority()
 	for _, table := range codeTables {
 		c.compareSet(table, func(key string, _ []byte) string { return "the code " + printKey(key) })
 	}
 	c.compareRules()
+	c.compareOverlaps()
 	c.compareSet(tables.UsersCerts, describeUser) // last, since they may be many
 	return &c.Undone
 }
@@ -192,6 +195,28 @@ func (c *comparison) compareMembers() {
 		if member := c.now.tables[tables.MembersInfo][r.key]; member != nil && r.old != nil {
 			c.BringsBack = append(c.BringsBack,
 				"the earlier recovery key of "+describeMember(r.key, member))
+		}
+	}
+}
+
+// compareFollowerKeys notes the keys that members have replaced or ended, as after a theft.
+func (c *comparison) compareFollowerKeys() {
+	for _, r := range c.listChanges(tables.FollowerKeysTable) {
+		var old tables.FollowerKey
+		if json.Unmarshal(r.old, &old) == nil && old.Cert != "" {
+			c.BringsBack = append(c.BringsBack, "the earlier follower's key of "+
+				describeMember(r.key, c.kept.tables[tables.MembersInfo][r.key]))
+		}
+	}
+}
+
+// compareOverlaps notes the former certificates of users that have ended.
+func (c *comparison) compareOverlaps() {
+	for _, r := range c.listChanges(tables.UsersOverlaps) {
+		var old tables.UserOverlap
+		if json.Unmarshal(r.old, &old) == nil {
+			c.BringsBack = append(c.BringsBack, fmt.Sprintf("the former certificate of %s, until %.25s",
+				describeUser(old.ID, []byte(old.Cert)), old.Until))
 		}
 	}
 }

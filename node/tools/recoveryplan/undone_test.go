@@ -54,10 +54,12 @@ func TestWhatARecoveryBringsBack(t *testing.T) {
 	}
 	const members, nodes, users = tables.MembersInfo, tables.NodesInfo, tables.UsersCerts
 	const code, ca = tables.NodesVirtualHostData, tables.AuthorityTable
+	const followers, overlaps = tables.FollowerKeysTable, tables.UsersOverlaps
 	oldCA := newCert("ca")
 	kept := rowsOf(true, members, "c1", member("carol"), tables.MembersEncryption, "c1", "key",
 		nodes, "n1", node("Trusted", "o1"), users, "u1", newCert("dave"), code, "ab12", "{}",
-		ca, "", authority(oldCA, "first"), tables.Constitution, "", "text")
+		ca, "", authority(oldCA, "first"), tables.Constitution, "", "text",
+		followers, "c1", `{"cert":"stolen"}`, overlaps, "u1", `{"id":"u0"}`)
 	for _, c := range []struct {
 		later       []string
 		back, drops string
@@ -71,7 +73,13 @@ func TestWhatARecoveryBringsBack(t *testing.T) {
 		{[]string{code, "ab12", "", code, "cd34", "{}"}, "the code ab12", "the code cd34"},
 		{[]string{ca, "", authority(newCert("ca"), "first")}, "the earlier certificate authority", ""},
 		{[]string{tables.Constitution, "", "other"}, "the earlier constitution", ""},
+		{[]string{followers, "c1", `{"cert":"next"}`}, "the earlier follower's key of member carol", ""},
+		{[]string{followers, "c1", `{"cert":""}`}, "the earlier follower's key of member carol", ""},
+		{[]string{overlaps, "u1", ""}, "the former certificate of user u0", ""},
+		{[]string{overlaps, "u1", `{"id":"u1"}`}, "the former certificate of user u0", ""},
+		{[]string{tables.FollowerKeyRuleTable, "", "{}"}, "the earlier rule for the keys of followers", ""},
 		// These take nothing back.
+		{later: []string{followers, "c2", `{"cert":"first"}`, overlaps, "u2", `{"id":"u3"}`}},
 		{later: []string{nodes, "n1", "", nodes, "n2", node("Trusted", "o1")}},
 		{later: []string{ca, "", authority(oldCA, "renewed"), tables.Constitution, "", "text"}},
 		{later: []string{users, "u3", newCert("guest"), users, "u3", "", "public:records", "k", "v"}},
