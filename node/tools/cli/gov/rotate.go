@@ -44,7 +44,7 @@ func (e *eventCommand) rotate(ctx context.Context, service *client.Client, _ []s
 	if err != nil {
 		return err
 	}
-	next, err := e.openOrMakeKeys(ctx, own.Card.Name)
+	next, err := e.openOrMakeKeys(ctx, own)
 	if err != nil {
 		return err
 	}
@@ -65,11 +65,18 @@ func (e *eventCommand) rotate(ctx context.Context, service *client.Client, _ []s
 	return nil
 }
 
-func (e *eventCommand) openOrMakeKeys(ctx context.Context, name string) (*founding.Folder, error) {
-	if _, err := os.Stat(filepath.Join(e.newKeys, profile.FolderFile)); errors.Is(err, fs.ErrNotExist) {
-		return founding.InitMember(ctx, e.newKeys, name, nil)
+// openOrMakeKeys makes no file for a member's key that is in a vault today.
+func (e *eventCommand) openOrMakeKeys(ctx context.Context,
+	own *founding.Folder) (*founding.Folder, error) {
+	_, err := os.Stat(filepath.Join(e.newKeys, profile.FolderFile))
+	switch {
+	case !errors.Is(err, fs.ErrNotExist):
+		return founding.OpenFolder(e.newKeys, e.ProfileStore())
+	case own.Profile.Signer != "":
+		return nil, cmdutil.Usagef("your member's key is in a vault: make the next one there, and first run `concordat init member %s --member-cert FILE --signer PROGRAM` in the folder %s",
+			own.Card.Name, e.newKeys)
 	}
-	return founding.OpenFolder(e.newKeys, e.ProfileStore())
+	return founding.InitMember(ctx, e.newKeys, own.Card.Name, nil)
 }
 
 // switchCommand ends a rotation in the organisation's folder.
