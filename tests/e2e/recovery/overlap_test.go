@@ -137,6 +137,11 @@ func TestAnOverlapOutlastsJoinsAFailoverAndARecovery(t *testing.T) {
 
 func TestAnOverlapEndsByItself(t *testing.T) {
 	s := newConsortium(t, 1, "")
+	s.Adjust = func(config map[string]any) {
+		for _, i := range service.Interfaces(config) {
+			i.(map[string]any)["enabled_operator_features"] = []string{"SnapshotRead", "LedgerChunkRead"}
+		}
+	}
 	n := s.Found()
 	s.Pass(n, setAuthority, drill.App(), s.OpenAction())
 	s.WaitOpen()
@@ -145,9 +150,9 @@ func TestAnOverlapEndsByItself(t *testing.T) {
 	own := fixture.Save(t, "ca_cert.pem", fixture.File(t, former))
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	runExpecting(t, 0, "login", "bank", "--url", fixture.Must(n.URL())(t), "--service-cert", own)
-	expectProfile := func(want string) {
+	expectProfile := func(want string, command ...string) {
 		t.Helper()
-		runExpecting(t, 0, "call", "/node/commit", "--profile", "bank")
+		runExpecting(t, 0, append(command, "--profile", "bank")...)
 		fixture.Equal(t, string(fixture.File(t, own)), string(fixture.File(t, want)))
 	}
 
@@ -155,13 +160,13 @@ func TestAnOverlapEndsByItself(t *testing.T) {
 	s.Pass(n, announceAuthority(until))
 	next, both := fetchAnnounced(t, n, former)
 	kept := fetchNewestReceipt(t, s, n)
-	expectProfile(both)
+	expectProfile(both, "backup", "run", filepath.Join(t.TempDir(), "backup"))
 	time.Sleep(time.Until(until))
 	service.Wait(t, "the former authority ends", func() bool { return !curlTrusts(t, n, former) })
 	expectTrust(t, n, false, former)
 	expectTrust(t, n, true, next, both)
 	verifyUnderAuthority(t, s, n, next)
-	expectProfile(next)
+	expectProfile(next, "call", "/node/commit")
 
 	verify := func(file string) error {
 		return fixture.Err(receipt.Verify(kept, fixture.File(t, file), receipt.Options{}))

@@ -109,6 +109,9 @@ func (a app) runBackup(c *cobra.Command, f *runFlags, target string) error {
 		return cmdutil.WithCopyExitCode(err)
 	}
 	defer closeSource()
+	if node, ok := from.(*backup.Remote); ok {
+		cmdutil.FollowAuthority(c, node.Client, f.cert, cert)
+	}
 	ctx, stop := cmdutil.CancelOnSignal(ctx)
 	defer stop()
 	j := &backup.Job{

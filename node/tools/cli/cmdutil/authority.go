@@ -10,6 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/client"
@@ -22,6 +24,12 @@ const authorityTimeout = 2 * time.Second
 
 // maxAuthorityFile bounds a file with two authorities, in bytes.
 const maxAuthorityFile = 2 * keys.MaxPEM
+
+// FollowAuthority is followAuthority for a command that has made its own client, from the content
+// of a file.
+func FollowAuthority(c *cobra.Command, service *client.Client, file string, cert []byte) {
+	(&ServiceFlags{cmd: c, Cert: file}).followAuthority(service, cert)
+}
 
 // followAuthority updates the ca_cert.pem of the active profile, if the command trusts that. cert
 // is its content, and service a client that trusts nothing else.
