@@ -27,6 +27,7 @@ func TestOnlyAMajorityThatHasLeftCallsForANewAuthority(t *testing.T) {
 	fixture.Equal(t, describe(organisation.Rotated, "b2"), "")
 	fixture.Contains(t, describe(organisation.Replaced, "b2"),
 		"alice (keys replaced on 2026-05-03) and bob (keys replaced on 2026-05-03) were a majority",
+		"`concordat gov new set_certificate_authority`, without --until",
 		"every client must get the new ca_cert.pem")
 	delete(r.Members, "c")
 	fixture.Contains(t, describe(organisation.Rotated, "gone"), "bob (expelled on 2026-05-03) and member c")

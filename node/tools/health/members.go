@@ -106,7 +106,7 @@ func describeLeftMajority(r *readiness.Report, c electorate.Change,
 		}
 	}
 	return fmt.Sprintf("the former members %s were a majority until transaction %d, so whoever has all their keys can reopen a copy from before it, which clients of ca_cert.pem would accept. "+
-		"If you distrust them, vote for `concordat gov new set_certificate_authority --until DAY`: every client must get the new ca_cert.pem by that day, or at once without --until",
+		"If you distrust them, vote for `concordat gov new set_certificate_authority`, without --until, which would let them go on until its day: every client must get the new ca_cert.pem at once",
 		strings.Join(names, " and "), c.At)
 }
 
