@@ -85,6 +85,7 @@ func (w *world) comebacks() map[string][]string {
 		},
 		"recovery": {
 			erin("encryption_pub_key", recovery), erin("encryption_pub_key", string(pkcs1)),
+			erin("encryption_pub_key", strings.Replace(recovery, "-\n", "-\nKey-Name: carol\n\n", 1)),
 			actionJSON("set_member", object{"cert": w.certOf("bob"), "encryption_pub_key": recovery}),
 		},
 	}

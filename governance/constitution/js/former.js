@@ -88,13 +88,16 @@
       byte.toString(16).padStart(2, "0"),
     ).join("");
 
+  // The label and the body of a block. Nodes skip lines such as "Name: value" between the two.
+  const PEM_BLOCK = /-----BEGIN ([A-Z0-9 ]+)-----[ \t\r]*(?:\n[^:\n]*:[^\n]*)*([^-]*)/g;
+
   /**
    * The ids of all certificates in a text, and the digests of all keys. Go has the same in
    * organisation.KeyDigests.
    * @type {(text: unknown) => string[]}
    */
   const digestsOf = (text) =>
-    [...String(text).matchAll(/-----BEGIN ([A-Z0-9 ]+)-----([^-]*)/g)].flatMap(([, label = "", body = ""]) => {
+    [...String(text).matchAll(PEM_BLOCK)].flatMap(([, label = "", body = ""]) => {
       const digits = body.replace(/[^A-Za-z0-9+/]/g, "");
       const decoder = /** @type {Organisations.Decoder} */ (/** @type {unknown} */ (Uint8Array));
       const der = decoder.fromBase64(digits.length % 4 === 1 ? digits.slice(0, -1) : digits);
