@@ -71,9 +71,13 @@ func loadManifest(ctx context.Context, from Store) (*backupManifest, error) {
 	return parseManifest(b)
 }
 
-// ClaimedEnd returns how far a backup reaches by its backup.json, which is not verified.
-func ClaimedEnd(ctx context.Context, from Store) (ledger.TxID, error) {
+// ClaimedEnd returns how far a backup reaches by its backup.json, or by its tail if it has no
+// complete ledger file and so no backup.json yet. Neither is verified.
+func ClaimedEnd(ctx context.Context, from Dir) (ledger.TxID, error) {
 	m, err := loadManifest(ctx, from)
+	if m.Point == nil && err == nil && HasTail(string(from)) {
+		return lastIDOfTail(from.objectPath(tailName))
+	}
 	if m.Point == nil {
 		return ledger.TxID{}, cmp.Or(err, fmt.Errorf("%s %w", manifestName, ErrNotFound))
 	}

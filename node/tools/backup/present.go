@@ -45,8 +45,8 @@ func appendEntries(ctx context.Context, from Source, first, last ledger.Seqno, f
 // copyTailAfter writes the entries of a tail that follow a seqno to a new file.
 func copyTailAfter(from string, after ledger.Seqno, file string) error {
 	return appendToFile(file, func(to io.Writer) error {
-		return walkTail(from, func(seqno ledger.Seqno, raw []byte) (err error) {
-			if seqno > after {
+		return walkTail(from, func(id ledger.TxID, raw []byte) (err error) {
+			if id.Seqno > after {
 				_, err = to.Write(raw)
 			}
 			return err

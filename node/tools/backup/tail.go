@@ -92,7 +92,8 @@ func IsBackupDir(dir string) bool {
 // It returns the path of the first file, "" if there is no such entry.
 func unpackTail(file string, after ledger.Seqno, dir string) (first string, err error) {
 	var w *chunk.Writer
-	err = walkTail(file, func(seqno ledger.Seqno, raw []byte) (err error) {
+	err = walkTail(file, func(id ledger.TxID, raw []byte) (err error) {
+		seqno := id.Seqno
 		if w == nil && seqno <= after {
 			return nil
 		}
@@ -114,8 +115,17 @@ func unpackTail(file string, after ledger.Seqno, dir string) (first string, err 
 	return first, err
 }
 
+// lastIDOfTail returns the id of the signature at which a tail ends.
+func lastIDOfTail(file string) (last ledger.TxID, err error) {
+	err = walkTail(file, func(id ledger.TxID, _ []byte) error {
+		last = id
+		return nil
+	})
+	return last, err
+}
+
 // walkTail calls f with each entry of a tail. The bytes are valid only during the call.
-func walkTail(file string, f func(seqno ledger.Seqno, raw []byte) error) error {
+func walkTail(file string, f func(id ledger.TxID, raw []byte) error) error {
 	opened, err := os.Open(file)
 	if err != nil {
 		return err
@@ -140,7 +150,7 @@ func walkTail(file string, f func(seqno ledger.Seqno, raw []byte) error) error {
 		if err := e.Parse(raw.Bytes()); err != nil {
 			return fmt.Errorf("%w: at offset %d: %w", ErrRefused, offset, err)
 		}
-		if err := f(e.Seqno, raw.Bytes()); err != nil {
+		if err := f(e.ID(), raw.Bytes()); err != nil {
 			return err
 		}
 	}

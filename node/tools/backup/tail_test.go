@@ -79,6 +79,7 @@ func TestABackupHasThePresent(t *testing.T) {
 			t.Errorf("%s: fetched %d bytes for %d new ones", w.id, r.Bytes, size-before)
 		}
 		fixture.Equal(t, s.mustReach(t, to, w.id).Bytes, 0, "bytes of a second run")
+		fixture.Equal(t, fixture.Must(ClaimedEnd(t.Context(), to))(t), w.id, "the claimed end")
 		fixture.Equal(t, fileSize(to.objectPath(tailName)) == 0, endsChunk, "the tail is empty")
 		fixture.Must(s.check(t, to).Restore(t.Context(), restored))(t)
 		if got := files(t, filepath.Join(restored, ledgerFolder)); !maps.Equal(got, had) {
