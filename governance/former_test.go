@@ -3,8 +3,10 @@ package governance_test
 import (
 	"crypto/rand"
 	"crypto/x509"
+	"encoding/asn1"
 	"encoding/pem"
 	"maps"
+	"math/big"
 	"slices"
 	"strings"
 	"testing"
@@ -56,6 +58,22 @@ func allow(name string) string {
 	return actionJSON("allow_revoked_keys", object{"organisation": name})
 }
 
+// withUnusedBit returns a public key in an encoding whose bits are shifted by one.
+func (w *world) withUnusedBit(text string) string {
+	var info struct {
+		Algorithm asn1.RawValue
+		Key       asn1.BitString
+	}
+	block, _ := pem.Decode([]byte(text))
+	fixture.Must(asn1.Unmarshal(block.Bytes, &info))(w.t)
+	key := new(big.Int).SetBytes(info.Key.Bytes)
+	info.Key = asn1.BitString{Bytes: key.Lsh(key, 1).Bytes(), BitLength: info.Key.BitLength - 1}
+	block.Bytes = fixture.Must(asn1.Marshal(info))(w.t)
+	shifted := string(pem.EncodeToMemory(block))
+	fixture.SlicesEqual(w.t, organisation.KeyDigests(shifted), organisation.KeyDigests(text))
+	return shifted
+}
+
 // comebacks returns each action that would put a key of carol in force, by the kind of key.
 func (w *world) comebacks() map[string][]string {
 	recovery := w.person("carol").encryptionKey(w.t)
@@ -86,6 +104,7 @@ func (w *world) comebacks() map[string][]string {
 		"recovery": {
 			erin("encryption_pub_key", recovery), erin("encryption_pub_key", string(pkcs1)),
 			erin("encryption_pub_key", strings.Replace(recovery, "-\n", "-\nKey-Name: carol\n\n", 1)),
+			erin("encryption_pub_key", w.withUnusedBit(recovery)),
 			actionJSON("set_member", object{"cert": w.certOf("bob"), "encryption_pub_key": recovery}),
 		},
 	}

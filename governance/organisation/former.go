@@ -132,11 +132,11 @@ func keyBytes(der []byte) []byte {
 		Key       asn1.BitString
 	}
 	if _, err := asn1.Unmarshal(der, &info); err == nil {
-		der = info.Key.Bytes
+		der = info.Key.RightAlign()
 	}
 	var key rsa.PublicKey
 	if _, err := asn1.Unmarshal(der, &key); err == nil {
 		return key.N.Bytes()
 	}
-	return info.Key.Bytes
+	return info.Key.RightAlign()
 }

@@ -61,6 +61,16 @@
   };
 
   /**
+   * The bytes of a BIT STRING as nodes read a key: without the unused bits that its first byte counts.
+   * @type {(body: Uint8Array) => Uint8Array}
+   */
+  const rightAlign = (body) => {
+    const [unused = 0] = body;
+    const bits = body.subarray(1);
+    return bits.map((byte, i) => (((bits[i - 1] ?? 0) << 8) | byte) >> unused);
+  };
+
+  /**
    * The modulus of an RSA key, or the point of any other, in a certificate (RFC 5280, 4.1), a
    * SubjectPublicKeyInfo or the form of PKCS #1.
    * @type {(label: string, der: Uint8Array) => Uint8Array | undefined}
@@ -72,7 +82,7 @@
       fields = elements(elements(fields[0]?.body).filter(({ tag }) => tag === SEQUENCE)[4]?.body);
     }
     if (fields[1]?.tag === BIT_STRING) {
-      const bits = fields[1].body.subarray(1);
+      const bits = rightAlign(fields[1].body);
       fields = bits[0] === SEQUENCE && bits.length > 64 ? elements(elements(bits)[0]?.body) : [];
       if (fields[0]?.tag !== INTEGER) {
         return bits;
