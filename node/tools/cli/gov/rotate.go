@@ -94,7 +94,7 @@ func (a app) switchKeysCmd() *cobra.Command {
 		Use:   "switch-keys",
 		Short: "Put the keys of an accepted `gov rotate` into your folder",
 		Long: "Checks that the service has the new keys, acknowledges its state with them, and moves them into this folder and into node/.\n" +
-			"The old ones go to a folder keys-before-ID. It may be repeated. Exit code 3 means that members have not accepted them yet.",
+			"The old ones go to a folder keys-before-ID. Repeat it if it was interrupted. Exit code 3 means that members have not accepted the keys yet.",
 		Example: "  concordat gov switch-keys --wait",
 		Args:    cmdutil.ExactArgs(0, "no arguments"),
 		RunE:    func(c *cobra.Command, _ []string) error { return s.run(c.Context()) },
