@@ -48,7 +48,7 @@ func TestGovernManual(t *testing.T) {
 	for _, heading := range []string{ // tests/e2e/years runs these
 		"## Admit an organisation", "## Replace lost or stolen keys", "## Expel an organisation",
 		"## Renew a user's certificate", "## Replace the certificate authority",
-		"## Rotate your keys", // and tests/e2e/founding this one
+		"## Rotate your keys", "### In a running service",
 	} {
 		page = page.Replace(page.Section(t, heading).Text, "")
 	}
