@@ -77,9 +77,9 @@ func (w *world) withUnusedBit(text string) string {
 // comebacks returns each action that would put a key of carol in force, by the kind of key.
 func (w *world) comebacks() map[string][]string {
 	recovery := w.person("carol").encryptionKey(w.t)
+	key := fixture.Must(keys.ParseEncryptionPublicPEM([]byte(recovery)))(w.t)
 	pkcs1 := pem.EncodeToMemory(&pem.Block{
-		Type:  "RSA PUBLIC KEY",
-		Bytes: x509.MarshalPKCS1PublicKey(fixture.Must(keys.ParseEncryptionPublicPEM([]byte(recovery)))(w.t)),
+		Type: "RSA PUBLIC KEY", Bytes: x509.MarshalPKCS1PublicKey(key),
 	})
 	erin := func(field string, value any) string { return w.admission("erin", object{field: value}) }
 	withCert := func(name, cert string) string { return actionJSON(name, object{"cert": cert}) }

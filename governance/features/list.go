@@ -1,6 +1,6 @@
 // Package features says what a service uses that an earlier program would ignore or misread, and
-// which nodes support it. Use follows from the tables, so nobody has to declare it. A node declares
-// its support when it joins. See docs/spec/upgrade.md.
+// which nodes support it. Use follows from the tables, so members need not declare it. A node
+// declares its support when it joins. See docs/spec/upgrade.md.
 package features
 
 import (

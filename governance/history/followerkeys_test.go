@@ -124,7 +124,10 @@ func TestKeysThatNoMemberNamed(t *testing.T) {
 			s.commit(func(tx *kv.Tx) error { tx.Map(tables.FollowerKeysTable).Clear(); return nil })
 		},
 		"no proposal is accepted": func(s *successor) {
-			s.commit(func(tx *kv.Tx) error { tx.Map(tables.FollowerKeyRuleTable).Clear(); return nil })
+			s.commit(func(tx *kv.Tx) error {
+				tx.Map(tables.FollowerKeyRuleTable).Clear()
+				return nil
+			})
 		},
 	} {
 		t.Run(want, func(t *testing.T) {

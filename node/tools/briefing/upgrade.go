@@ -32,7 +32,7 @@ type Upgrade struct {
 	HostData    string `json:"hostData,omitempty"`
 	// From has the versions that trusted nodes with other code report, while the proposal is open.
 	From []string `json:"from,omitempty"`
-	// To is the new version, "" if nobody names one. Source says on whose word.
+	// To is the new version, "" if no source names one. Source says on whose word.
 	To     string `json:"to,omitempty"`
 	Source string `json:"source,omitempty"`
 	// Now and Next say the same in sentences.

@@ -148,7 +148,9 @@ func (c *Console) reviewPreview(ctx context.Context, text []byte,
 		}
 	}
 	review.SortWarnings(p.Warnings)
-	t := &draftPreview{Preview: p, Diffs: extractDiffs(p), Constitution: newConstitutionView(verdict)}
+	t := &draftPreview{
+		Preview: p, Diffs: extractDiffs(p), Constitution: newConstitutionView(verdict),
+	}
 	t.extractFromPreview(p)
 	return t, nil
 }

@@ -97,7 +97,7 @@ func (c *Console) observe(ctx context.Context) (*health.Facts, error) {
 }
 
 // updateURLs adds the addresses of the trusted nodes, and leaves out those that have only retired
-// ones. An organisation that left may keep its node running, and nobody here can stop that.
+// ones. An organisation that left may keep its node running, and the others cannot stop that.
 func (s *sighting) updateURLs(urls []string) []string {
 	onlyRetired := map[string]bool{}
 	for _, n := range s.Nodes {

@@ -60,9 +60,10 @@ func ReadPresent(tx *kv.Tx, allow []string, newVerifier NewVerifier) (*Present, 
 	}
 	p := &Present{
 		ServiceCert: service.Cert, Authority: authority.Cert,
-		authorities: authority.Trusted(time.Now()),
-		IsOpen:      service.Status == tables.ServiceOpen, Organisations: tables.ReadOrganisations(tx),
-		Threshold: config.RecoveryThreshold, Constitution: text, rule: rule, seats: seats,
+		authorities:   authority.Trusted(time.Now()),
+		IsOpen:        service.Status == tables.ServiceOpen,
+		Organisations: tables.ReadOrganisations(tx),
+		Threshold:     config.RecoveryThreshold, Constitution: text, rule: rule, seats: seats,
 		memberCerts: map[string]string{}, programs: listKeys(tx, tables.VirtualHosts.Name),
 	}
 	for _, o := range p.Organisations {

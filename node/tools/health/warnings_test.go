@@ -12,7 +12,9 @@ import (
 func TestAllIsNotWellAboveAWarning(t *testing.T) {
 	for want, change := range map[string]func(*Facts){
 		"a change of the members": func(f *Facts) {
-			f.Readiness.Electorate.Changes = []electorate.Change{{At: 1 << 40, Former: []string{"x"}}}
+			f.Readiness.Electorate.Changes = []electorate.Change{
+				{At: 1 << 40, Former: []string{"x"}},
+			}
 			f.Readiness.AuthorityAt = 1
 		},
 		"does not take part": func(f *Facts) { f.Seats = []Seat{{Address: "a:1", WaitingFor: "a seat"}} },

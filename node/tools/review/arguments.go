@@ -77,7 +77,8 @@ func omittedArguments(position int, name string, args jsondoc.Value,
 
 // isKeyOfCard reports whether the fingerprint in the sentence about a card covers an argument.
 func isKeyOfCard(name string, m jsondoc.Member) bool {
-	return (name == action.Admission || name == action.Rotation) && m.Value.Kind() == jsondoc.String &&
+	return (name == action.Admission || name == action.Rotation) &&
+		m.Value.Kind() == jsondoc.String &&
 		slices.Contains([]string{"cert", "encryption_pub_key", "operator_cert"}, m.Name)
 }
 

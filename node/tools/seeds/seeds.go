@@ -129,7 +129,8 @@ func (b *Book) Refresh(ctx context.Context, service *client.Client, hints ...str
 		switch {
 		case list.isOfRetiredNode:
 			retired = append(retired, list.url)
-		case list.hasPrimary, best == nil && list.trusted != nil && !slices.Contains(b.Retired, list.url):
+		case list.hasPrimary,
+			best == nil && list.trusted != nil && !slices.Contains(b.Retired, list.url):
 			best, passed = list, urls[:i]
 		}
 		urls = append(urls, without(list.trusted, urls)...) // a retired node knows its successors
@@ -149,7 +150,8 @@ func (b *Book) learn(list *nodeList, passed, retired, hints []string) bool {
 	known := slices.Concat(b.Seeds, before.Nodes, b.Former, hints)
 	retired = slices.Concat(retired, without(known, without(known, list.retired)), b.Retired)
 	b.Retired = wellFormed(without(retired, slices.Concat(present, list.vacant)), MaxNodes)
-	b.Former = wellFormed(without(slices.Concat(passed, before.Nodes, b.Former), present), maxFormer)
+	former := slices.Concat(passed, before.Nodes, b.Former)
+	b.Former = wellFormed(without(former, present), maxFormer)
 	if b.Answered = list.url; b.preferredURLs(hints)[0] == list.url {
 		b.Answered = ""
 	}

@@ -214,11 +214,15 @@ func TestTargetCode(t *testing.T) {
 
 	onTrial(s)
 	own := fixture.Must(measureProgram(""))(t).Code
-	fixture.Equal(t, fixture.Must(s.targetProgram(&Request{}))(t).Code, own, "a fix during the trial")
+	fixture.Equal(t, fixture.Must(s.targetProgram(&Request{}))(t).Code, own,
+		"a fix during the trial")
 	fixture.Equal(t, fixture.Must(s.targetProgram(&Request{EndTrial: true}))(t).Code, newCode)
 	s.policy.Virtual.HostData[0] = own.HostData
-	fixture.Equal(t, fixture.Must(s.targetProgram(&Request{}))(t).Code, newCode, "the old program asks")
-	for _, r := range []Request{{EndTrial: true, Code: oldCode}, {TrialDays: new(-1)}, {TrialDays: new(366)}} {
+	fixture.Equal(t, fixture.Must(s.targetProgram(&Request{}))(t).Code, newCode,
+		"the old program asks")
+	for _, r := range []Request{
+		{EndTrial: true, Code: oldCode}, {TrialDays: new(-1)}, {TrialDays: new(366)},
+	} {
 		fixture.Fails(t, fixture.Err(s.targetProgram(&r)), "trial")
 	}
 	s = newState()

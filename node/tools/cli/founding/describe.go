@@ -164,7 +164,8 @@ func warnings(c *founding.Charter) []string {
 		list = append(list, thresholdWarning)
 	}
 	n := len(c.Cards)
-	return withLostKeyCost(list, organisation.Numbers{Members: n, Shares: n, Threshold: c.Threshold})
+	numbers := organisation.Numbers{Members: n, Shares: n, Threshold: c.Threshold}
+	return withLostKeyCost(list, numbers)
 }
 
 func withLostKeyCost(warnings []string, n organisation.Numbers) []string {

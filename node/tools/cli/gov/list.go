@@ -51,7 +51,8 @@ func writeFormer(w io.Writer, list organisation.FormerList) {
 	fmt.Fprintln(t, "\nFORMER MEMBER\tNAME\tWHY\tWHEN\tPROPOSAL")
 	for _, f := range list {
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", escape.Line(f.MemberID), f.Label(),
-			escape.Line(string(f.Why)), escape.Line(f.Left), escape.Line(cmdutil.ShortID(f.ProposalID)))
+			escape.Line(string(f.Why)), escape.Line(f.Left),
+			escape.Line(cmdutil.ShortID(f.ProposalID)))
 	}
 	_ = t.Flush() // w keeps the error
 }
@@ -109,7 +110,8 @@ func (a app) nodesCmd() *cobra.Command {
 	return c
 }
 
-// newListCmd returns a command that lists members, users or nodes of the service. footer may be nil.
+// newListCmd returns a command that lists members, users or nodes of the service. Its footer may
+// be nil.
 func newListCmd[T any](a app, what string, head []string, footer func(io.Writer),
 	fetch func(*client.Client, context.Context) ([]T, error), row func(T) []string) *cobra.Command {
 	var f cmdutil.ServiceFlags

@@ -175,7 +175,8 @@ func (e *eventCommand) recordFormer(ctx context.Context, service *client.Client)
 	if err != nil {
 		return fmt.Errorf("the node lists no former members, so upgrade it first: %w", err)
 	}
-	node, err := follow.NewNode(e.flags.CurrentURL(ctx, service.ServiceCert()), service.ServiceCert())
+	cert := service.ServiceCert()
+	node, err := follow.NewNode(e.flags.CurrentURL(ctx, cert), cert)
 	if err != nil {
 		return err
 	}

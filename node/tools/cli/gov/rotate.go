@@ -145,7 +145,9 @@ func (s *switchCommand) run(ctx context.Context) error {
 // that signature the new keys alone can later tell this ledger from another.
 func (s *switchCommand) acknowledge(ctx context.Context, own, next *founding.Folder) error {
 	p := next.Profile
-	signer := cmdutil.SignerFlags{MemberCert: p.MemberCert, MemberKey: p.MemberKey, Program: p.Signer}
+	signer := cmdutil.SignerFlags{
+		MemberCert: p.MemberCert, MemberKey: p.MemberKey, Program: p.Signer,
+	}
 	member, err := signer.LoadMember(&s.service)
 	if err != nil {
 		return err

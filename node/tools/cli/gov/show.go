@@ -130,7 +130,8 @@ func (a app) listProposals(ctx context.Context, service *client.Client) error {
 		upgrade := brief.Upgrade(ctx, p.Text, p.State)
 		list = append(list, listedProposal{
 			p.Proposal, newNoteView(p.Text), p.CreatedAt, steps, upgrade, p.Tally, p.Tally.WhyNot(),
-			truncateArguments(arguments, 0, 0), folded, brief.Summarize(ctx, p.Text, steps, upgrade),
+			truncateArguments(arguments, 0, 0), folded,
+			brief.Summarize(ctx, p.Text, steps, upgrade),
 		})
 	}
 	members, _ := service.Members(ctx) // without them the ids stand alone
