@@ -185,7 +185,7 @@ func (c *consortium) audit(powerCuts int) {
 	c.runSection("DEPLOY.md", "## Verify a receipt", "# alice", "# carol",
 		"receipt.json --service-cert ", "receipt.json --service-cert ../user/")
 	history := c.carol.Run("concordat ledger show node/ledger --governance --replay --output json " +
-		"--service-cert ca_cert.pem").Exits(0).Prints("the upgrade is complete").Out
+		"--service-cert ca_cert.pem").Exits(0).Prints("upgrade removed").Out
 	fixture.Equal(c, strings.Count(history, `"kind":"approved_opening"`), powerCuts)
 }
 
