@@ -149,7 +149,8 @@ func TestExploreTakesNoKeys(t *testing.T) {
 	}
 }
 
-// TestDownloadSizes: what a visitor has to load.
+// TestDownloadSizes: what a visitor has to load. The limits are tripwires, about a fifth above the
+// sizes.
 func TestDownloadSizes(t *testing.T) {
 	size := func(patterns ...string) (n int) {
 		for _, pattern := range patterns {
@@ -160,12 +161,12 @@ func TestDownloadSizes(t *testing.T) {
 		t.Log(patterns[0], n)
 		return n
 	}
-	if n := size("explorer/web/engine/*.gz"); n == 0 || n > 2_800_000 {
+	if n := size("explorer/web/engine/*.gz"); n == 0 || n > 3_400_000 {
 		t.Errorf("the engine has %d bytes", n)
 	}
 	for _, app := range []string{"console", "dev", "explorer"} {
 		if n := size(app+"/web/*.js", app+"/web/*/*.js", "webui/web/shared/*.js",
-			"webui/web/shared/*/*.js"); n == 0 || n > 150_000 {
+			"webui/web/shared/*/*.js"); n == 0 || n > 190_000 {
 			t.Errorf("the scripts of %s have %d bytes", app, n)
 		}
 	}

@@ -2,6 +2,7 @@ package browser
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -40,9 +41,10 @@ func TestAnOfficerDecidesFromTheConsole(t *testing.T) {
 	propose := func(line string) string {
 		return strings.TrimSpace(alice.Run("concordat gov " + line + " --vote --output id").Exits(0).Out)
 	}
-	files := constitution.Files()
+	files := slices.DeleteFunc(constitution.Files(),
+		func(f constitution.File) bool { return f.Name == "rotation.js" })
 	fixture.Write(t, alice.Path("older.js"),
-		constitution.Join(append(files[:len(files)-1:len(files)-1], constitution.Virtual())))
+		constitution.Join(append(files, constitution.Virtual())))
 	carol.Run("concordat gov vote " + propose("new set_constitution --file older.js")).Exits(0)
 	console := bob.Start("concordat console")
 	console.WaitOutput("#enter=")

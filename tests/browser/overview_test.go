@@ -17,12 +17,13 @@ import (
 	"concordat/tests/service"
 )
 
-// startWithOperators starts three nodes, which these operators run in turn. They are users too,
-// so that the service knows their names.
-func startWithOperators(t *testing.T, members int, names ...string) *service.Service {
+// startWithOperators starts three nodes, which these operators run in turn. Each belongs to a member,
+// whose data also has the note. They are users too, so that the service knows their names.
+func startWithOperators(t *testing.T, note string, names ...string) *service.Service {
 	dir := t.TempDir()
 	var operators []map[string]any
-	var users []service.Action
+	var actions []service.Action
+	var ids []string
 	for i, name := range names {
 		key, cert, err := keys.NewIdentity(rand.Reader, elliptic.P384(), name,
 			keys.ValidForDays(time.Now(), 90))
@@ -32,15 +33,26 @@ func startWithOperators(t *testing.T, members int, names ...string) *service.Ser
 		fixture.Write(t, file+".key", fixture.Must(key.PEM())(t))
 		operators = append(operators,
 			map[string]any{"certificate_file": file + ".crt", "private_key_file": file + ".key"})
-		users = append(users, service.Action{Name: "set_user", Args: service.Args{"cert": string(cert)}})
+		actions = append(actions,
+			service.Action{Name: "set_user", Args: service.Args{"cert": string(cert)}})
+		ids = append(ids, keys.CertID(fixture.Must(keys.ParseCertPEM(cert))(t).Raw))
 	}
 	s := service.Start(t, service.Options{
-		App: service.Register, Nodes: 3, Members: members,
+		App: service.Register, Nodes: 3, Members: len(names),
 		Adjust: func(node int, config map[string]any) {
 			config["operator"] = operators[node%len(operators)]
 		},
 	})
-	s.Pass(users...)
+	for i, id := range ids {
+		actions = append(actions, service.Action{Name: "set_member_data", Args: service.Args{
+			"member_id": s.Member(i).ID,
+			"member_data": service.Args{
+				"name": fmt.Sprint("member", i), "operator_id": id,
+				"note": note, "long": strings.Repeat("x", 200),
+			},
+		}})
+	}
+	s.Pass(actions...)
 	return s
 }
 
@@ -67,11 +79,7 @@ func waitFailedCall(p *tab, path string) {
 func TestTheConsoleFollowsAServiceIntoAnOutage(t *testing.T) {
 	const markup = "<img src=x onerror=alert(1)>"
 	const hostile, shown = markup + "\u202enrut", markup + `\u{202e}nrut`
-	s := startWithOperators(t, 1, hostile)
-	s.Pass(service.Action{Name: "set_member_data", Args: service.Args{
-		"member_id":   s.Member(0).ID,
-		"member_data": service.Args{"note": hostile, "long": strings.Repeat("x", 200)},
-	}})
+	s := startWithOperators(t, hostile, hostile)
 	p := openConsole(s, "member0")
 	p.waitText("Healthy")
 	p.waitText("Nothing waits for your vote")

@@ -48,7 +48,7 @@ func TestPictures(t *testing.T) {
 	if *pictures == "" {
 		t.Skip("skipped: -pictures names no folder")
 	}
-	s := startWithOperators(t, 3, "north-bank", "south-bank", "west-bank")
+	s := startWithOperators(t, "", "north-bank", "south-bank", "west-bank")
 	_, cert, err := keys.NewIdentity(rand.Reader, elliptic.P256(),
 		"carol", keys.ValidForDays(time.Now(), 90))
 	fixture.Check(t, err)
