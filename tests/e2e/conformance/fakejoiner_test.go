@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"concordat/governance/features"
 	"concordat/governance/tables"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
@@ -46,7 +47,7 @@ func (t *tester) newFakeJoiner() *fakeJoiner {
 		},
 	}
 	n.info = tables.NodeInfo{
-		CertificateSigningRequest: string(csr),
+		CertificateSigningRequest: features.Own("test").Declare(csr),
 		EncryptionPubKey:          string(t.members[len(t.members)-1].encryptionKey(t)),
 		NodeToNodeInterface: jsondoc.Opaque(`{"bind_address":"` + address +
 			`","published_address":"` + address + `"}`),
