@@ -84,13 +84,16 @@ func TestTheConsoleFollowsAServiceIntoAnOutage(t *testing.T) {
 	p.waitText("Healthy")
 	p.waitText("Nothing waits for your vote")
 	fixture.Contains(t, p.text(), "3 of 3", "the quorum is 2 nodes", "if 1 node fails", "✓ Primary",
-		"✓ Backup", shown, "not\u00a0confidential", "B free", "Service fingerprint")
+		"✓ Backup", "member0's node", "not\u00a0confidential", "B free", "Service fingerprint")
 	p.waitText("Latency p99 (ms)")
 	p.auditAccessibility("console-overview")
 
 	p.press("Members and users")
 	p.waitText("A recovery needs 1 of 1 shares")
 	fixture.Contains(t, p.text(), "Holds a share", `"note": "`+shown)
+	if strings.Count(p.text(), shown) < 2 {
+		t.Errorf("the page lacks the name of the user:\n%s", p.text())
+	}
 	p.auditAccessibility("console-people")
 	fixture.Equal(t, eval[int](p, "document.images.length"), 0)
 
@@ -125,7 +128,7 @@ func TestTheConsoleFollowsAServiceIntoAnOutage(t *testing.T) {
 		t.Errorf("without a verdict the page says\n%s", text)
 	}
 	p.patchVerdict("")
-	p.waitText("Healthy")
+	p.waitText("1 more asks to join")
 	// A minute passes, and the call does not return.
 	p.patchVerdict(`const now = Date.now; Date.now = () => now() + 60000;
 		await new Promise((go) => (globalThis.release = go)); Date.now = now`)
@@ -142,8 +145,9 @@ func TestTheConsoleFollowsAServiceIntoAnOutage(t *testing.T) {
 	}
 
 	s.Kill(s.Backups()[0])
-	p.waitText("Needs attention")
-	fixture.Contains(t, p.text(), "2 of 3", "✗ Silent", "loses its quorum", "concordat node replace")
+	p.waitText("loses its quorum")
+	fixture.Contains(t, p.text(), "Needs attention", "2 of 3", "✗ Silent",
+		"concordat node replace")
 	for _, n := range s.Nodes() {
 		s.Kill(n)
 	}
