@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"concordat/node/cluster/membership"
 	"concordat/governance/features"
 	"concordat/governance/tables"
 	"concordat/ledger/base/retry"
+	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
 )
 

@@ -101,7 +101,7 @@ func TestLeaversAreRememberedAlsoFromBeforeAnUpgrade(t *testing.T) {
 	passEvent(t, "record --former", alice, bob)
 	alice.Run("concordat gov record --former").Exits(0).Prints("Every former member has a record")
 	alice.Run(readmit).Exits(4).PrintsStderr("key of carol was revoked on", "(expelled)")
-	alice.Run(readmit+" --allow-revoked carol --dry-run").Exits(0).Prints("RevokedKeyReturns")
+	alice.Run(readmit + " --allow-revoked carol --dry-run").Exits(0).Prints("RevokedKeyReturns")
 	alice.Run("concordat gov nodes").Exits(0).Prints("former member carol")
 	awaitOutput(t, alice, "concordat status", "carol (expelled on ", "one lost member key")
 
