@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,6 +43,27 @@ type PeerSource struct {
 	known      []peer.Address
 	cursor     int // index in known of the node to ask next
 	fetched    atomic.Int64
+	// silentAt has, by address, when a call last failed after a long wait.
+	silentAt map[string]time.Time
+}
+
+// silentPeerBackoff is how long other nodes are asked in the place of one that was silent. The
+// order of the nodes changes with each discovery, so the cursor alone would meet it again.
+const silentPeerBackoff = time.Minute
+
+// recordFailure remembers a node that has made this one wait in vain.
+func (o *PeerSource) recordFailure(ctx context.Context, a peer.Address, began time.Time) {
+	if ctx.Err() != nil || time.Since(began) < offersTimeout {
+		return
+	}
+	if o.silentAt == nil {
+		o.silentAt = map[string]time.Time{}
+	}
+	o.silentAt[a.Address] = time.Now()
+}
+
+func (o *PeerSource) isUsable(a peer.Address) bool {
+	return time.Since(o.silentAt[a.Address]) >= silentPeerBackoff
 }
 
 // countPieces returns a receiver that counts the pieces which f accepts.
@@ -80,6 +102,11 @@ func (o *PeerSource) nextPeer(ctx context.Context) (peer.Address, error) {
 	}
 	if len(o.known) == 0 {
 		return peer.Address{}, errors.New("no node of the service is known that has the ledger")
+	}
+	if slices.ContainsFunc(o.known, o.isUsable) {
+		for !o.isUsable(o.known[o.cursor]) {
+			o.cursor = (o.cursor + 1) % len(o.known)
+		}
 	}
 	return o.known[o.cursor], nil
 }
@@ -120,7 +147,9 @@ func (o *PeerSource) callNext(ctx context.Context, f func(a peer.Address) error)
 	if err != nil {
 		return err
 	}
+	began := time.Now()
 	if err := f(a); err != nil {
+		o.recordFailure(ctx, a, began)
 		o.cursor++
 		return fmt.Errorf("%s: %w", a.Address, err)
 	}
@@ -232,11 +261,15 @@ func (o *PeerSource) Offers(ctx context.Context,
 	}
 	var mu sync.Mutex
 	var all sync.WaitGroup
+	began := time.Now()
 	for _, a := range o.known {
 		all.Go(func() {
 			offers, bad := o.fetchOffers(ctx, a, notAfter)
 			mu.Lock()
 			defer mu.Unlock()
+			if bad != nil {
+				o.recordFailure(ctx, a, began)
+			}
 			list, err = append(list, offers...), errors.Join(err, bad)
 		})
 	}

@@ -19,7 +19,9 @@ import (
 // callFunc is a Cluster of two nodes.
 type callFunc func(ctx context.Context, to string, request []byte, f func([]byte) error) error
 
-func (callFunc) Peers() []peer.Address { return []peer.Address{{Address: "far"}, {Address: "off"}} }
+func (callFunc) Peers() []peer.Address {
+	return []peer.Address{{NodeID: "1", Address: "far"}, {NodeID: "2", Address: "off"}}
+}
 
 func (c callFunc) Call(ctx context.Context, a peer.Address, _ peer.Kind, request []byte,
 	f func([]byte) error) error {
@@ -46,6 +48,42 @@ func TestATransferEndsOnlyOnSilence(t *testing.T) {
 		})
 		fixture.Fails(t, err, (&silence.Error{After: silenceTimeout}).Error())
 		fixture.Equal(t, received, pieces)
+	})
+}
+
+// Each search for snapshots shuffles the nodes, as in each attempt of a prefetch.
+func TestASilentNodeIsAskedLast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		asked := map[string]int{}
+		isOff := map[string]bool{"off": true}
+		o := &PeerSource{Cluster: callFunc(func(ctx context.Context, to string, _ []byte,
+			f func([]byte) error) error {
+			if isOff[to] {
+				<-ctx.Done()
+				return context.Cause(ctx)
+			}
+			return f([]byte("{}"))
+		})}
+		ask := func() {
+			_, _ = o.Offers(t.Context(), 1) // it reports the silent node
+			fixture.Check(t, o.callNext(t.Context(), func(a peer.Address) error {
+				asked[a.Address]++
+				return nil
+			}))
+		}
+		for range 50 {
+			ask()
+		}
+		fixture.Equal(t, asked["off"], 0, "requests to the silent node")
+		isOff["far"] = true
+		ask() // if all are silent, one is asked anyway
+		clear(isOff)
+		clear(asked)
+		time.Sleep(silentPeerBackoff)
+		for range 50 {
+			ask()
+		}
+		fixture.Equal(t, len(asked), 2, "nodes that are asked once both are back")
 	})
 }
 
