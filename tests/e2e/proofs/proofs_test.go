@@ -267,41 +267,42 @@ func TestRecovery(t *testing.T) {
 	run(t, "receipt", "verify", kept, "--service-cert", s.CertFile(), "--receipt", again).Exits(0)
 }
 
-// startMixed starts a primary and a backup of two programs.
-func startMixed(t *testing.T, primary, backup string) (s *service.Service, backupURL string) {
-	s = service.Start(t, service.Options{
-		Nodes: 1, Binary: primary, JoinerBinary: backup, ElectionTimeout: electionTimeout,
+// startMixed starts a primary and a pending node of two programs.
+func startMixed(t *testing.T, primary, joiner string) (*service.Service, *sandbox.Node) {
+	s := service.Start(t, service.Options{
+		Nodes: 1, Binary: primary, JoinerBinary: joiner, ElectionTimeout: electionTimeout,
 		App: service.WriteApp(t, metadata, module),
 	})
 	s.Pass(service.Action{Name: "add_virtual_host_data", Args: service.Args{
-		"host_data": fmt.Sprintf("%x", sha256.Sum256(fixture.File(t, backup))),
+		"host_data": fmt.Sprintf("%x", sha256.Sum256(fixture.File(t, joiner))),
 	}})
-	n := s.AddPending()
-	s.Pass(sandbox.ReplacementActions(n.ID, "", time.Now())...)
-	fixture.Check(t, s.WaitPartOfNetwork(t.Context(), n))
-	service.RetryUntil(t, "a forwarded write", func() error {
-		return fixture.Err(service.SendCommitted(t.Context(), s.As("user0", n), "POST", "/notarise",
-			strings.Repeat("x", sha256.Size)))
-	})
-	return s, n.URL
+	return s, s.AddPending()
 }
 
 func TestEarlierNodesRefuseWhatTheyCannotProve(t *testing.T) {
 	released := fixture.Must(revision.Build(fixture.Root(t), revision.Third, "./node/cmd/concordat"))(t)
-	for name, programs := range map[string][2]string{
-		"as the primary": {released, service.Binary(t)}, "as a backup": {service.Binary(t), released},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s, url := startMixed(t, programs[0], programs[1])
-			service.Send(t, s.HTTP("user0"), "POST", url+"/js/1", waitFor(answer.Wait), "Bob").
-				Refused(400, "InvalidHeaderValue", "proof")
-			r := service.Send(t, s.HTTP("user0"), "POST", url+"/js/1", waitFor("committed"), "Bob")
-			fixture.Equal(t, r.Text("yours").Header.Get(answer.Header) == "", programs[0] == released)
-			for _, n := range s.Nodes() {
-				s.Kill(n) // a primary that is stopped would wait for a successor
-			}
+	t.Run("as the primary", func(t *testing.T) {
+		s, n := startMixed(t, released, service.Binary(t))
+		s.Pass(sandbox.ReplacementActions(n.ID, "", time.Now())...)
+		fixture.Check(t, s.WaitPartOfNetwork(t.Context(), n))
+		service.RetryUntil(t, "a forwarded write", func() error {
+			return fixture.Err(service.SendCommitted(t.Context(), s.As("user0", n), "POST",
+				"/notarise", strings.Repeat("x", sha256.Size)))
 		})
-	}
+		url := n.URL + "/js/1"
+		service.Send(t, s.HTTP("user0"), "POST", url, waitFor(answer.Wait), "Bob").
+			Refused(400, "InvalidHeaderValue", "proof")
+		r := service.Send(t, s.HTTP("user0"), "POST", url, waitFor("committed"), "Bob")
+		fixture.Equal(t, r.Text("yours").Header.Get(answer.Header), "")
+		for _, n := range s.Nodes() {
+			s.Kill(n) // a primary that is stopped would wait for a successor
+		}
+	})
+	t.Run("as a backup, which gets no seat", func(t *testing.T) {
+		s, n := startMixed(t, service.Binary(t), released)
+		fixture.Fails(t, s.Cluster.Pass(t.Context(),
+			sandbox.ReplacementActions(n.ID, "", time.Now())...), "lacks provable")
+	})
 }
 
 func TestOptionsThatContradictAProof(t *testing.T) {
