@@ -15,6 +15,7 @@ interface ConstitutionHost {
     | "public:ccf.gov.builtin_app"
     | "public:ccf.gov.members.follower_keys"
     | "public:ccf.gov.nodes.vacant_seats"
+    | "public:ccf.gov.service.authority_overlap"
     | "public:ccf.gov.service.certificate_authority"
     | "public:ccf.gov.service.recovery_approval",
     {
