@@ -298,7 +298,7 @@ func TestEarlierNodesRefuseWhatTheyCannotProve(t *testing.T) {
 			s.Kill(n) // a primary that is stopped would wait for a successor
 		}
 	})
-	t.Run("as a backup, which gets no seat", func(t *testing.T) {
+	t.Run("as a backup without a seat", func(t *testing.T) {
 		s, n := startMixed(t, service.Binary(t), released)
 		fixture.Fails(t, s.Cluster.Pass(t.Context(),
 			sandbox.ReplacementActions(n.ID, "", time.Now())...), "lacks provable")
