@@ -17,8 +17,8 @@ import (
 	"concordat/tests/service"
 )
 
-// startWithOperators starts three nodes, which these operators run in turn. Each belongs to a member,
-// whose data also has the note. They are users too, so that the service knows their names.
+// startWithOperators starts three nodes, which these operators run in turn. Each belongs to a
+// member, whose data also has the note. The operators are users too.
 func startWithOperators(t *testing.T, note string, names ...string) *service.Service {
 	dir := t.TempDir()
 	var operators []map[string]any
