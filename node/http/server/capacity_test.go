@@ -158,7 +158,7 @@ func TestStreamsShareTheBudget(t *testing.T) {
 	const streams, budget = 40, 8 << 20
 	_, addr := serveOn(t, &Interface{
 		Name: "h2", Authority: AuthorityNode, HTTP2: true, Limits: Limits{Unfinished: budget},
-	}, echo)
+	}, func(context.Context, *Session, *Request, *Response) {})
 	client := http2Client()
 	send := func(body io.Reader) int {
 		req, err := http.NewRequest("POST", "https://"+addr+"/", body)
