@@ -25,7 +25,7 @@ func checkWrites(tx *kv.Tx, text string, now time.Time) error {
 		for _, w := range m.Writes {
 			err := tables.ValidateRow(m.Name, w.Value)
 			if err == nil {
-				if err := checkOverlap(tx, m.Name, w.Value, now); err != nil {
+				if err := checkDeadline(tx, m.Name, w.Value, now); err != nil {
 					return err
 				}
 				err = checkValidityDates(tx, m.Name, w, now)
@@ -42,9 +42,9 @@ func checkWrites(tx *kv.Tx, text string, now time.Time) error {
 	return nil
 }
 
-// checkOverlap refuses an overlap of credentials that cannot begin now. So a vote that comes after
-// the deadline fails, and ends no credential.
-func checkOverlap(tx *kv.Tx, table string, value []byte, now time.Time) error {
+// checkDeadline refuses a grant or an overlap of credentials that cannot begin now. So a vote that
+// comes after the deadline fails, and ends no credential.
+func checkDeadline(tx *kv.Tx, table string, value []byte, now time.Time) error {
 	switch table {
 	case tables.AuthorityOverlapTable:
 		return checkAuthorityOverlap(tx, now)
@@ -52,6 +52,10 @@ func checkOverlap(tx *kv.Tx, table string, value []byte, now time.Time) error {
 		var row tables.UserOverlap
 		_ = jsondoc.Unmarshal(value, &row) // the row is valid
 		return row.Until.Check(now)
+	case tables.DisclosuresTable:
+		var row tables.Disclosure
+		_ = jsondoc.Unmarshal(value, &row) // the row is valid
+		return row.CheckExpiry(now)
 	}
 	return nil
 }

@@ -85,7 +85,22 @@ type Field struct {
 	Digits int `json:"digits,omitempty"`
 	// Of says whose id it is: member, user, node or operator.
 	Of string `json:"of,omitempty"`
+
+	// bound is set for a Time that limits a period.
+	bound periodBound
 }
+
+// periodBound says for which of its two ends a month or day stands.
+type periodBound int
+
+const (
+	atStart periodBound = iota + 1
+	atEnd
+)
+
+// IsBound reports whether the field is a Time that limits a period. It may be given as a month, and
+// has no default.
+func (f *Field) IsBound() bool { return f.bound != 0 }
 
 // Kind says how people give the value of a field, and how it is checked and shown.
 type Kind string
@@ -99,7 +114,7 @@ const (
 	Switch      Kind = "switch" // true or false
 	Hex         Kind = "hex"    // digits, in lower case
 	ID          Kind = "id"     // of a member, user or node
-	Time        Kind = "time"   // today if it is required and left out
+	Time        Kind = "time"   // today if it is required and left out, unless Field.IsBound
 	List        Kind = "list"   // of texts
 	HexList     Kind = "hexlist"
 	Data        Kind = "data"        // an object of any content, such as role=teller

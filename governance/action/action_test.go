@@ -201,6 +201,9 @@ func TestWhatPassesIsAccepted(t *testing.T) {
 		if a.Name == "add_snp_host_data" { // its two arguments belong together
 			valid["security_policy"] = `""`
 		}
+		if a.Name == "set_disclosure" {
+			valid["to"] = `"2026-02-01T00:00:00+01:00"`
+		}
 		if a.Name == "move_node" {
 			valid["from"], valid["address"], valid["peer_address"] = `"a:1"`, `"B:1"`, `"[::1]:2"`
 		}

@@ -57,6 +57,12 @@ func (f *Field) Parse(words ...string) (any, error) {
 }
 
 func (f *Field) parseTime(word string) (any, error) {
+	if start, end, ok := parseMonthOrDay(word); ok && f.IsBound() {
+		if f.bound == atEnd {
+			return end.Format(time.RFC3339), nil
+		}
+		return start.Format(time.RFC3339), nil
+	}
 	if _, err := time.Parse(time.DateOnly, word); err == nil {
 		return word + "T00:00:00Z", nil // every service accepts this form
 	}
@@ -66,6 +72,15 @@ func (f *Field) parseTime(word string) (any, error) {
 		}
 	}
 	return nil, errors.New("want " + f.expectedForm())
+}
+
+// parseMonthOrDay returns the first second of a month or day in UTC, and the first one after it.
+func parseMonthOrDay(word string) (start, end time.Time, ok bool) {
+	if start, err := time.Parse("2006-01", word); err == nil {
+		return start, start.AddDate(0, 1, 0), true
+	}
+	start, err := time.Parse(time.DateOnly, word)
+	return start, start.AddDate(0, 0, 1), err == nil
 }
 
 // parseList reads texts with commas between them.

@@ -54,6 +54,8 @@ var (
 	rotation string
 	//go:embed js/former.js
 	former string
+	//go:embed js/disclosures.js
+	disclosures string
 	//go:embed js/roles.js
 	roles string
 )
@@ -73,6 +75,7 @@ func Files() []File {
 		{"followers.js", followers},
 		{"rotation.js", rotation},
 		{"former.js", former},
+		{"disclosures.js", disclosures},
 	}
 }
 
@@ -106,6 +109,7 @@ var addOns = []addOn{
 	{followers, []string{"set_follower_keys", "remove_follower_keys"}},
 	{rotation, []string{"rotate_organisation_keys"}},
 	{former, []string{"allow_revoked_keys", "record_former_member"}},
+	{disclosures, []string{"set_disclosure", "remove_disclosure"}},
 }
 
 func (a *addOn) isIncludedIn(constitution string) bool {

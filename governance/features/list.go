@@ -58,6 +58,7 @@ var all = []Feature{
 	{"authority_overlap", "0.5.0", hasRows(tables.AuthorityOverlapTable)},
 	{"user_overlap", "0.5.0", hasRows(tables.UsersOverlaps)},
 	{"follower_keys", "0.5.0", hasRows(tables.FollowerKeyRuleTable)},
+	{"disclosures", "0.5.0", hasRows(tables.DisclosuresTable)},
 }
 
 // Used returns the names of the features that a state uses.

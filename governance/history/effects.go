@@ -64,6 +64,7 @@ var effectDescribers = []struct {
 	{tables.RenewalTable, (*entryCheck).describeRenewal},
 	{tables.MovesTable, (*entryCheck).describeMove},
 	{tables.ModelsTable, namedRowDescriber("model", true)},
+	{tables.DisclosuresTable, (*entryCheck).describeDisclosure},
 	{tables.RootRecording, singleRowDescriber("rule for the roots that members record")},
 	{tables.RecoveryApproval, singleRowDescriber("rule for recoveries that followers approve")},
 	{tables.AuthorityOverlapTable, singleRowDescriber("overlap of certificate authorities")},

@@ -13,6 +13,7 @@ declare function getSingletonKvKey(): ArrayBuffer;
 interface ConstitutionHost {
   kv: Record<
     | "public:ccf.gov.builtin_app"
+    | "public:ccf.gov.concordat.disclosures"
     | "public:ccf.gov.members.follower_keys"
     | "public:ccf.gov.nodes.vacant_seats"
     | "public:ccf.gov.service.authority_overlap"
@@ -25,4 +26,6 @@ interface ConstitutionHost {
     }
   >;
   jsonCompatibleToBuf(value: unknown): ArrayBuffer;
+  strToBuf(text: string): ArrayBuffer;
+  crypto: { isValidX509CertBundle(pem: string): boolean };
 }

@@ -61,6 +61,7 @@ var rowTitles = map[string]string{
 	"public:ccf.gov.members.former":                 "Record of a former member",
 	"public:ccf.gov.members.acks":                   "Acknowledgement of a member",
 	"public:ccf.gov.members.follower_keys":          "Rule for the keys of followers",
+	"public:ccf.gov.concordat.disclosures":          "Grant to a reader of private tables",
 	"public:ccf.gov.service.authority_overlap":      "Overlap of two certificate authorities",
 	"public:ccf.gov.users.overlaps":                 "Overlap of the certificates of a user",
 	"public:ccf.gov.nodes.info":                     "Record of a node",

@@ -70,6 +70,7 @@ var ruleTables = map[string]string{
 	tables.EndpointsTable:       "application",
 	tables.BuiltinAppTable:      "application",
 	tables.ModelsTable:          "list of models",
+	tables.DisclosuresTable:     "list of grants to readers of private tables",
 	tables.JWTIssuersTable:      "list of token issuers",
 	tables.CACertBundlesTable:   "list of authorities of token issuers",
 	tables.UsersInfo:            "data of users, such as their roles",

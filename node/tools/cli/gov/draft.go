@@ -128,7 +128,7 @@ func (d *draftParser) finishAction() error {
 		_, given := last.Args[f.Name]
 		switch {
 		case given || !f.Required:
-		case f.Kind == action.Time:
+		case f.Kind == action.Time && !f.IsBound():
 			last.Args[f.Name] = defaultValidFrom(time.Now())
 		default:
 			return cmdutil.Usagef("%s needs %s: write `%s`", last.Name, f.Name, spec.Usage())
@@ -168,6 +168,9 @@ func (d *draftParser) parseValue(f *action.Field, text string) (any, error) {
 		b, err := d.ReadJSON(text)
 		return json.RawMessage(b), err
 	case "TIME":
+		if f.IsBound() {
+			return f.Parse(text)
+		}
 		return normalizeTime(text), nil
 	case "ID":
 		return d.resolveID(f, text)

@@ -129,7 +129,7 @@ func Command(base *cmdutil.App) *cobra.Command {
 	},
 		a.activateCmd(), a.followerKeyCmd(), a.newCmd(), a.draftCmd(), a.proposeCmd(), a.diffCmd(),
 		a.voteCmd(), a.withdrawCmd(), a.admitCmd(), a.expelCmd(), a.recordCmd(), a.upgradeCmd(),
-		a.rotateCmd(), a.switchKeysCmd(),
+		a.rotateCmd(), a.switchKeysCmd(), a.discloseCmd(),
 		a.showCmd(), a.membersCmd(), a.usersCmd(), a.nodesCmd(), a.constitutionCmd())
 }
 

@@ -26,6 +26,8 @@ type actionBuilder struct {
 	flags proposeFlags
 	rule  ruleFlags
 	addTo string
+	// explains: the command first says in words what the action does.
+	explains bool
 }
 
 func (a app) newCmd() *cobra.Command {
@@ -58,7 +60,10 @@ func (a app) newCmd() *cobra.Command {
 // ActionCommand returns the command of `concordat gov new` for one action, to stand in another
 // group.
 func ActionCommand(base *cmdutil.App, name string) *cobra.Command {
-	m := &actionBuilder{app: app{base}}
+	return (&actionBuilder{app: app{base}}).standaloneCmd(name)
+}
+
+func (m *actionBuilder) standaloneCmd(name string) *cobra.Command {
 	c := m.actionCmd(action.Find(name))
 	c.GroupID = ""
 	m.addFlags(c)
@@ -174,6 +179,9 @@ func (m *actionBuilder) runAction(ctx context.Context, spec *action.Action,
 	if err != nil {
 		return err
 	}
+	if m.explains {
+		fmt.Fprintln(m.Err, escape.Line(action.Describe(text)[0].Sentence))
+	}
 	f := &m.flags
 	for _, v := range given {
 		if v.field.Kind == action.Application && m.addTo == "" {
@@ -235,7 +243,7 @@ func (m *actionBuilder) setField(ctx context.Context, draft *draftAction, w *fie
 		switch {
 		case !f.Required:
 			return nil
-		case f.Kind == action.Time:
+		case f.Kind == action.Time && !f.IsBound():
 			draft.Args[f.Name] = defaultValidFrom(time.Now())
 			return nil
 		case f.Kind == action.Identity:
