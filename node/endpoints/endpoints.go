@@ -320,6 +320,7 @@ func (s *Set) buildActors(c *Config, application frontend.Actor) []frontend.Acto
 		}},
 		{Name: "gov", Open: c.GovernanceOpen, Endpoints: slices.Concat(members.Endpoints(), gov.LegacyEndpoints(),
 			s.models.ManagementEndpoints(policies.MemberCert(), policies.UserCert()),
+			disclosureEndpoints(c, policies.AnyCert()),
 			govCommonEndpoints(cfg)), Info: frontend.Info{
 			Title:       "CCF Governance API",
 			Description: "This API is used to submit and query proposals which affect CCF's public governance tables.", Version: "4.5.0",

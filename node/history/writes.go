@@ -14,7 +14,7 @@ const (
 	// maxGap is the greatest distance of two wanted entries that are read together. Skipping that
 	// many small ones costs about as much as another read of a file.
 	maxGap = 64
-	// listRunBytes bounds one read of WritesAt.
+	// listRunBytes bounds one read of WritesAt and Scan.
 	listRunBytes = 256 << 10
 )
 
@@ -69,6 +69,11 @@ func (c *Cache) readNeighbours(ctx context.Context, seqnos []ledger.Seqno) (entr
 		}
 		last = s
 	}
+	return c.readRunInSlot(ctx, first, last)
+}
+
+// readRunInSlot waits for a slot, and reads some of the entries first..last, at least one.
+func (c *Cache) readRunInSlot(ctx context.Context, first, last ledger.Seqno) (entryRun, error) {
 	slots := c.slotsFor(first)
 	select {
 	case slots <- struct{}{}:
