@@ -17,6 +17,7 @@ import (
 	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/backup"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/cli/disclosure"
 	"concordat/node/tools/cli/follow"
 	"concordat/node/tools/cli/founding"
 	"concordat/node/tools/cli/gov"
@@ -193,6 +194,7 @@ func (a *app) rootCmd() *cobra.Command {
 	root.SetHelpCommand(helpCmd(root))
 	root.AddCommand(founding.InitCommand(a.App, a.program.Builtins))
 	root.AddCommand(founding.JoinCommand(a.App), up.Command(a.App), imageCommand(a.App))
+	root.AddCommand(disclosure.Command(a.App))
 	groupCommands(root)
 	return root
 }

@@ -17,7 +17,7 @@ var helpGroups = []struct {
 	{"For operators:", []string{
 		"up", "node", "status", "doctor", "backup", "recover", "enclave", "image",
 	}},
-	{"For auditors:", []string{"receipt", "ledger", "snapshot", "explore", "attest"}},
+	{"For auditors:", []string{"receipt", "ledger", "disclosure", "snapshot", "explore", "attest"}},
 }
 
 func groupCommands(root *cobra.Command) {

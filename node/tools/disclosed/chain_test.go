@@ -1,0 +1,34 @@
+package disclosed
+
+import (
+	"testing"
+	"time"
+
+	"concordat/ledger/disclosure"
+	"concordat/tests/fixture"
+)
+
+func TestAGapIsOutsideThePeriodOnlyIfBothItsEndsAre(t *testing.T) {
+	var none time.Time
+	for _, c := range []struct {
+		after, before time.Time
+		outside       bool
+	}{
+		{none, march(0), true}, {march(-1), march(0), true}, {march(32), march(33), true},
+		{march(0), march(1), false}, {march(31), march(32), false}, {march(0), march(32), false},
+		{none, march(32), false}, {march(0), none, false}, {march(32), march(0), false},
+	} {
+		// The gap fills one page, whose signature has no time, and goes on in the next.
+		first, second, third := newDraft(1).header, newDraft(2).header, newDraft(3).header
+		second.Previous.SignedAt, second.Signature.SignedAt = c.after, none
+		third.Previous.SignedAt, third.Signature.SignedAt = none, c.before
+		second.Gap = &disclosure.Gap{First: 11, Last: 20, Reason: disclosure.GapUndated}
+		third.Gap = &disclosure.Gap{First: 21, Last: 25, Reason: disclosure.GapUndated}
+		var chain Chain
+		for _, h := range []*disclosure.Header{&first, &second, &third} {
+			fixture.Check(t, chain.Add(&Page{Header: h}))
+		}
+		fixture.Equal(t, chain.Gaps[0].String(), "seqnos 11 to 25: their signatures have no time")
+		fixture.Equal(t, len(chain.GapsInPeriod()) == 0, c.outside, c)
+	}
+}
