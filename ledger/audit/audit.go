@@ -73,6 +73,8 @@ type Options struct {
 	// AtLeast, unless zero, is a transaction known to be committed. The ledger must hold it, under
 	// a signature.
 	AtLeast ledger.TxID
+	// Floor, unless nil, is where an earlier audit ended. The ledger must continue that history.
+	Floor *Floor
 	// Receipts are paths of receipts that clients hold. They must be of this ledger.
 	Receipts []string
 	// UnpackReceipt, unless nil, takes the receipt out of the content of such a file. An error ends
@@ -95,6 +97,12 @@ type Options struct {
 	// Seen, if given, gets each entry, in the order of the files. It begins again if the audit
 	// does. A reader can find the entries with it, and tell whether they are still the same.
 	Seen func(Seen)
+}
+
+// Floor has the LastSigned and SignedRoot of an earlier Report.
+type Floor struct {
+	LastSigned ledger.TxID
+	Root       ledger.Digest
 }
 
 // Seen is an entry as the audit found it.

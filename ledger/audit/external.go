@@ -45,6 +45,9 @@ func loadExternalEvidence(o Options) (*externalEvidence, error) {
 		roots: map[ledger.Digest]bool{}, evidence: map[ledger.Digest]evidenceLocation{},
 		leaves: map[ledger.Seqno]signedLeaf{},
 	}
+	if o.Floor != nil {
+		w.roots[o.Floor.Root] = false
+	}
 	for _, path := range o.Receipts {
 		b, err := textfile.ReadBounded(path, maxReceiptFile)
 		if err != nil {
@@ -99,6 +102,44 @@ func (c *checker) checkExternalEvidence(o Options) {
 		}
 		c.report.Receipts++
 	}
+	c.checkFloor(o.Floor)
+	c.recordCommit()
+}
+
+// checkFloor looks for the root of an earlier audit. Unlike a transaction id, a root also tells two
+// histories with the same views apart.
+func (c *checker) checkFloor(floor *Floor) {
+	if floor == nil || c.external.roots[floor.Root] {
+		return
+	}
+	severity, reason := Invalid, "this ledger has another history"
+	switch {
+	case floor.LastSigned.Seqno < c.report.First.Seqno:
+		severity, reason = Unproven, "these files begin after it"
+	case floor.LastSigned.Seqno > c.report.LastSigned.Seqno:
+		reason = fmt.Sprintf("this ledger is signed up to %v only", c.report.LastSigned)
+	}
+	c.report.addFinding(Finding{
+		Severity: severity, Kind: Outside, File: c.pos.file.name,
+		Text: fmt.Sprintf("the earlier audit ended at %v with root %s, but %s", floor.LastSigned,
+			floor.Root.Hex(), reason),
+	})
+}
+
+// recordCommit finds the newest transaction that a receipt proves to be committed. The proof is its
+// commit evidence, which nodes reveal only after the commit. The receipt's root proves no more,
+// because anybody with the files can build a path to any later root.
+func (c *checker) recordCommit() {
+	if c.trusted == nil || !c.report.OK() {
+		return
+	}
+	for _, r := range c.external.receipts {
+		v, err := c.verifyReceiptIssuer(r.content)
+		if err == nil && v.Proves == receipt.ProvesTransaction &&
+			v.TxID.Seqno > c.report.Committed.Seqno && c.checkCommittedTx(v.TxID) == "" {
+			c.report.Committed = v.TxID
+		}
+	}
 }
 
 // checkCommittedTx returns why a committed transaction is not in the ledger, or "".
@@ -132,7 +173,7 @@ func (c *checker) checkExternalReceipt(r externalReceipt) (Severity, string) {
 	if c.external.roots[r.root] {
 		return Odd, ""
 	}
-	if err := c.verifyReceiptIssuer(r.content); err != nil {
+	if _, err := c.verifyReceiptIssuer(r.content); err != nil {
 		return Unproven,
 			fmt.Sprintf("no service of this ledger gave this receipt, so it proves nothing about the ledger: %v", err)
 	}
@@ -142,27 +183,27 @@ func (c *checker) checkExternalReceipt(r externalReceipt) (Severity, string) {
 
 // verifyReceiptIssuer returns an error unless a receipt verifies for the service that the auditor
 // trusts, or for one before it. Without a trusted service the ledger itself may be made up.
-func (c *checker) verifyReceiptIssuer(content []byte) error {
+func (c *checker) verifyReceiptIssuer(content []byte) (*receipt.Verdict, error) {
 	if c.trusted == nil {
-		return nil
+		return nil, nil
 	}
-	err := verifyReceipt(c.trusted, content)
+	v, err := verifyReceipt(c.trusted, content)
 	for i := 0; err != nil && i < len(c.signedServices); i++ {
-		if verifyReceipt(c.signedServices[i], content) == nil {
-			return nil
+		if v, err := verifyReceipt(c.signedServices[i], content); err == nil {
+			return v, nil
 		}
 	}
-	return err
+	return v, err
 }
 
 // verifyReceipt refuses a transparent statement: the receipt inside it does not cover the proof
 // that receiptRoot reads.
-func verifyReceipt(service *x509.Certificate, content []byte) error {
+func verifyReceipt(service *x509.Certificate, content []byte) (*receipt.Verdict, error) {
 	v, err := receipt.Verify(content, keys.CertPEM(service.Raw), receipt.Options{})
 	if err == nil && v.Statement {
-		return errors.New("it is a transparent statement, with a proof that nothing signs")
+		return nil, errors.New("it is a transparent statement, with a proof that nothing signs")
 	}
-	return err
+	return v, err
 }
 
 func receiptRoot(b []byte) (ledger.Digest, error) {

@@ -142,6 +142,10 @@ type Report struct {
 	Receipts       int // receipts from elsewhere that are of this ledger
 	Cosigned       int // statements that nodes co-signed
 
+	// Committed is the newest transaction whose commit one of Options.Receipts proves, and with it
+	// that of all before it. It is zero unless the report is OK under Options.ServiceCert.
+	Committed ledger.TxID
+
 	// Platforms are those of the nodes that the audited entries trust, at any time. They are the
 	// ledger's word: the audit does not verify evidence.
 	Platforms []string

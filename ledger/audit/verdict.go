@@ -19,7 +19,8 @@ const (
 	// Altered: its content is not what was signed.
 	Altered
 	// Proven: it is what the service signed. Without Options.ServiceCert this is the service that
-	// the ledger itself names, and anybody can write such a ledger.
+	// the ledger itself names, and anybody can write such a ledger. A primary signs before the
+	// commit, so this does not say that it was committed: see Report.Committed.
 	Proven
 )
 
