@@ -60,11 +60,16 @@ func (v *Value) approxSize() (n int) {
 	return n + len(v.JSON)
 }
 
+// keyText returns different texts for different keys. So the empty key, and text that looks like
+// hex, are in hex too.
 func keyText(key []byte) string {
+	digits, prefixed := bytes.CutPrefix(key, []byte("0x"))
+	looksLikeHex := prefixed && len(digits)%2 == 0 &&
+		len(bytes.TrimLeft(digits, "0123456789abcdef")) == 0
 	switch {
 	case bytes.Equal(key, tables.Z8):
 		return ""
-	case isText(key):
+	case len(key) > 0 && isText(key) && !looksLikeHex:
 		return string(key)
 	}
 	return fmt.Sprintf("0x%x", key)
