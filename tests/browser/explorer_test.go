@@ -128,6 +128,12 @@ func TestAPublishedLedger(t *testing.T) {
 	p.waitText("// tail")
 	eval[bool](p, `location.hash = "#/tx/2.31"; true`)
 	p.waitText("concordat ledger show opens it")
+	p.waitText("Not proven by the ledger alone")
+	p.press("Transactions")
+	p.waitText("folded")
+	p.typeInto("Table", "records")
+	p.typeInto("From", "2020-03") // which leaves the other field
+	p.waitText("Private tables are encrypted")
 
 	fixture.Check(t, os.Remove(filepath.Join(dir, "engine/engine.wasm.gz")))
 	p = openHostedSite(t, dir)
@@ -221,7 +227,7 @@ func (p *tab) countRows(text string) int {
 func TestAnAuditorFindsAChangedByte(t *testing.T) {
 	s := service.Start(t, service.Options{App: service.Register, ChunkSize: "5MB"})
 	const markup = "<img src=x onerror=document.title='broken'>"
-	proposeWithNote(s, 0, action.Note{Title: markup + "\u202enrut", Reason: "✓ proven\n" + markup},
+	proposeWithNote(s, 0, action.Note{Title: markup + "\u202enrut", Reason: "✓ signed\n" + markup},
 		service.Action{Name: "trigger_snapshot"}, service.Action{Name: "trigger_snapshot"},
 		service.Action{Name: "remove_node_replacement"}, service.Action{Name: "trigger_snapshot"})
 	for range 12 { // so that the manual's picture ends above that title
@@ -282,8 +288,8 @@ func TestAnAuditorFindsAChangedByte(t *testing.T) {
 	fixture.Equal(t, p.countRows("no signed time"), p.countRows("✗ altered"))
 	for id, verdict := range map[ledger.TxID]string{
 		changed: "✗ altered",
-		{View: changed.View, Seqno: changed.Seqno - 1}: "✓ proven",
-		{View: changed.View, Seqno: changed.Seqno + 1}: "✓ proven",
+		{View: changed.View, Seqno: changed.Seqno - 1}: "✓ signed",
+		{View: changed.View, Seqno: changed.Seqno + 1}: "✓ signed",
 	} {
 		eval[bool](p, `location.hash = "#/tx/`+id.String()+`"; true`)
 		p.waitText("Transaction " + id.String())

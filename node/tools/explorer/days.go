@@ -28,9 +28,21 @@ func (all *dayIndex) addSignature(seqno ledger.Seqno, at time.Time) {
 
 var errNoTimes = errors.New("no proven signature of this ledger has a time: leave out the dates")
 
-// seqnosBetween returns all entries that may be of the days from one day or month to another one.
-// "" leaves that end open. Only signatures have times, so entries between two of them count for
-// both.
+// matchesTime reports whether a time, as signedAt returns it, is in the days of a valid query. An
+// entry without a time is in no period, and is counted.
+func (q *Query) matchesTime(at string, untimed *int) bool {
+	switch {
+	case q.From+q.To == "":
+		return true
+	case at == "":
+		*untimed++
+		return false
+	}
+	return at >= q.From && at[:len(q.To)] <= q.To
+}
+
+// seqnosBetween bounds the search for the entries from one day or month to another one. "" leaves
+// that end open. The range may have entries of other days too: matchesTime decides.
 func (all dayIndex) seqnosBetween(from, to string) (seqnoRange, error) {
 	s := allSeqnos
 	if from+to == "" {

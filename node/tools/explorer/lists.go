@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"concordat/governance/history"
-	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/ledger/base/escape"
@@ -38,6 +37,12 @@ func (x *Explorer) Transactions(ctx context.Context, q Query) (*Page[Row], error
 	p.Next, err = x.walkEntries(ctx, s, q.Newest, maxBlocks,
 		func(at ledger.Seqno, e *ledger.Entry) bool {
 			row := x.describeEntry(at, e)
+			if !q.matchesTime(row.Time, &p.Untimed) {
+				return true
+			}
+			if q.Table != "" && !ledger.IsPublic(q.Table) && row.Private > 0 {
+				p.Unopened++
+			}
 			if !q.matchesRow(&row, x.eventAt(at)) {
 				return true
 			}
@@ -91,7 +96,8 @@ func (x *Explorer) Events(q Query) (*Page[*GovernanceEvent], error) {
 		if q.Newest {
 			ev = x.events[len(x.events)-1-i]
 		}
-		if !s.contains(ev.seqno) || !q.matchesEvent(ev.Event) {
+		if !s.contains(ev.seqno) || !q.matchesEvent(ev.Event) ||
+			!q.matchesTime(x.signedAt(ev.seqno), &p.Untimed) {
 			continue
 		}
 		if len(p.Items) == q.pageSize() {
@@ -128,11 +134,9 @@ func (x *Explorer) describeEntry(seqno ledger.Seqno, e *ledger.Entry) Row {
 	}
 	r.ID, r.Size, r.Private, r.Time = e.ID().String(), len(e.Raw), len(e.Sealed), x.signedAt(seqno)
 	for _, m := range e.Public.Writes {
-		r.Tables = append(r.Tables, escape.Line(m.Name))
+		r.Tables = append(r.Tables, escape.Exact(m.Name))
 	}
-	own := slices.ContainsFunc(r.Tables, func(name string) bool {
-		return strings.HasPrefix(name, tables.FrameworkPublicPrefix)
-	})
+	own := slices.ContainsFunc(r.Tables, isFrameworkTable)
 	switch ev := x.eventAt(seqno); {
 	case receipt.IsSignature(e.Public.Writes):
 		r.Kind, r.Sentence = Signature, "signs everything before it"

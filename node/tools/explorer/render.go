@@ -9,6 +9,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger/base/diff"
 	"concordat/ledger/base/escape"
+	"concordat/node/tools/rowtext"
 )
 
 // Limits of the short form of a transaction.
@@ -43,6 +44,10 @@ func (c *Change) renderValues(limit int) (whole bool) {
 			return nil
 		}
 		s, complete := safeText(formatRow(c.Table, *row), limit, formatListing)
+		if complete && !isFrameworkTable(c.Table) && !needsHex(string(*row)) &&
+			strings.HasSuffix(string(*row), "\n") {
+			s += escape.Exact("\n") // a listing does not show the end of its last line
+		}
 		whole = whole && complete
 		return &s
 	}
@@ -73,7 +78,7 @@ func formatRow(table string, row []byte) string {
 // safeText returns what strangers wrote as text that is safe to show, and other bytes in hex. whole
 // is false if it is longer than the limit.
 func safeText(s string, limit int, visible func(string) string) (shown string, whole bool) {
-	binary, cut := !utf8.ValidString(s), ""
+	binary, cut := needsHex(s), ""
 	if n := limit; len(s) > n {
 		if !binary {
 			n = len(escape.Prefix(s, limit))
@@ -87,3 +92,12 @@ func safeText(s string, limit int, visible func(string) string) (shown string, w
 }
 
 func formatListing(s string) string { return strings.Join(diff.RenderText(s), "\n") }
+
+// needsHex reports whether s is no text, or a text that could pass for hex.
+func needsHex(s string) bool {
+	return !utf8.ValidString(s) || strings.HasPrefix(s, "0x") && rowtext.Format([]byte(s)) != s
+}
+
+func isFrameworkTable(name string) bool {
+	return strings.HasPrefix(name, tables.FrameworkPublicPrefix)
+}

@@ -58,3 +58,19 @@ func TestTheTextOfAProposalOnRequest(t *testing.T) {
 		t.Errorf("the full form begins with %.80s", full)
 	}
 }
+
+func TestNoTwoKeysOrValuesLookAlike(t *testing.T) {
+	m := ledger.MapWrites{Name: "public:rows"}
+	for _, s := range []string{"", ledger.SingleKey, "\xff", "0xff", "a", "a\n", "a\r\n", "a⟨LF⟩"} {
+		m.Writes = append(m.Writes, ledger.Write{Key: []byte(s), Value: []byte(s)})
+	}
+	var tx Transaction
+	tx.addChanges(ledger.WriteSet{m}, maxChanges)
+	tx.renderChanges(maxText)
+	keys, values := map[string]bool{}, map[string]bool{}
+	for _, c := range tx.Changes {
+		keys[c.Key], values[*c.Now] = true, true
+	}
+	fixture.Equal(t, len(keys), len(m.Writes), keys)
+	fixture.Equal(t, len(values), len(m.Writes), values)
+}

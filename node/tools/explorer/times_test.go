@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"concordat/ledger"
 	"concordat/ledger/audit"
@@ -49,5 +50,39 @@ func TestAValidLedgerNamesItsPlatform(t *testing.T) {
 		"": true, "SGX unknown": true, "SEV-SNP virtual": true, "SEV-SNP TDX": false,
 	} {
 		fixture.Equal(t, describeUnprotected(strings.Fields(platforms)) != "", warns, platforms)
+	}
+}
+
+// The clock goes back and forth between two months.
+func TestEachTransactionIsInOnePeriod(t *testing.T) {
+	x := openRecorded(t, "solo_js", "")
+	x.days = nil
+	for i := range x.times {
+		at := time.Date(2026, 3, 31, 23, 59, 59+i%2, 0, time.UTC)
+		x.times[i].unix = at.Unix()
+		x.days.addSignature(x.times[i].seqno, at)
+	}
+	total := 0
+	for _, month := range []string{"2020-01", "2026-03", "2026-04"} {
+		for _, row := range listAllRows(t, x, Query{From: month, To: month}) {
+			fixture.Equal(t, row.Time[:7], month, row.ID)
+			total++
+		}
+		for _, ev := range listEvents(t, x, Query{From: month, To: month}).Items {
+			fixture.Equal(t, ev.Time[:7], month, ev.ID)
+		}
+	}
+	fixture.Equal(t, total, int(x.report.Entries))
+	x.times[0].unix = 0
+	fixture.Equal(t, fixture.Must(x.Transactions(ctx, Query{From: "2026-03"}))(t).Untimed, 2)
+}
+
+func TestAPrivateTableDoesNotLookEmpty(t *testing.T) {
+	x := openRecorded(t, "solo_js", "")
+	private := slices.DeleteFunc(listAllRows(t, x, Query{}), func(r Row) bool {
+		return r.Private == 0
+	})
+	for table, want := range map[string]int{"records": len(private), "public:records": 0} {
+		fixture.Equal(t, fixture.Must(x.Transactions(ctx, Query{Table: table}))(t).Unopened, want)
 	}
 }

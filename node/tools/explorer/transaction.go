@@ -63,11 +63,11 @@ func (t *Transaction) addChanges(ws ledger.WriteSet, limit int) {
 			t.More++
 			return
 		}
-		if string(key) == ledger.SingleKey { // the table has one row
-			key = nil
+		if string(key) == ledger.SingleKey && isFrameworkTable(table) {
+			key = nil // the table has one row
 		}
 		t.Changes = append(t.Changes, Change{
-			Table: escape.Line(table), key: key, now: now, Unknown: true,
+			Table: escape.Exact(table), key: key, now: now, Unknown: true,
 		})
 	}
 	for _, m := range ws {

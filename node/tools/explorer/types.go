@@ -100,6 +100,10 @@ type Page[T any] struct {
 	Next  uint64 `json:"next,omitempty"`
 	// Folded counts the signatures that Query.FoldSignatures left out.
 	Folded int `json:"folded,omitempty"`
+	// Untimed counts the entries that a query with dates left out, because they have no time.
+	Untimed int `json:"untimed,omitempty"`
+	// Unopened counts the encrypted entries that may have changed the private table of the query.
+	Unopened int `json:"unopened,omitempty"`
 }
 
 // Kinds of transactions.

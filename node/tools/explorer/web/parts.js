@@ -5,7 +5,7 @@ import { Badge, Code, Line, Text, Time, html } from "./shared/ui.js";
 
 /** The verdicts on a transaction. @type {Record<string, {kind: string, text: string}>} */
 export const verdicts = {
-  proven: { kind: "good", text: "proven" },
+  proven: { kind: "good", text: "signed" },
   consistent: { kind: "care", text: "signer not verified" },
   altered: { kind: "bad", text: "altered" },
   unsigned: { kind: "care", text: "not signed yet" },

@@ -50,6 +50,7 @@ const facts = (t) => [
     </div>`,
   ],
   ["Proof", html`<${Sign} of=${t.verdict} />`],
+  t.verdict === "proven" && ["Commit", "Not proven by the ledger alone: check a receipt."],
   ["What happened", html`<${Line} text=${t.sentence} />`],
   ["Size", `${t.size.toLocaleString()} bytes`],
   t.private_bytes > 0 && [

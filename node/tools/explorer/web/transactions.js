@@ -34,6 +34,7 @@ export function Transactions({ ledger }) {
       </label>
     </div>
     <${Fault} text=${error} />
+    ${data?.untimed > 0 && html`<p role="status">Transactions left out because they have no signed time: ${data.untimed}.</p>`}
     ${
       data?.items.length > 0 &&
       html`<${Table}
@@ -43,7 +44,17 @@ export function Transactions({ ledger }) {
       />`
     }
     ${
+      data?.unopened > 0 &&
+      html`<div role="status">
+        <${Empty} title="Private tables are encrypted">
+          Transactions that could not be opened, and may have changed this table:
+          ${` ${data.unopened}${data.next ? " so far" : ""}.`}
+        <//>
+      </div>`
+    }
+    ${
       data?.items.length === 0 &&
+      !data.unopened &&
       html`<div role="status">
         <${Empty} title="No transaction matches">
           ${data.next ? "Only a part of the ledger was read: try the older ones." : "Change or clear a filter."}
