@@ -6,8 +6,8 @@ import (
 	"concordat/tests/manual"
 )
 
-// somethingToAudit makes the page's files: a change of the rules, a payment with its receipt and
-// claim, a ledger that has both, and a copy with one changed byte.
+// somethingToAudit makes the page's files: a change of the rules, a payment with its claim, and
+// a copy of the ledger with one changed byte.
 const somethingToAudit = `
 concordat dev --members 3 --users 2 js-apps/banking > dev.log 2>&1 &
 concordat status --wait --service-cert workspace/sandbox_common/service_cert.pem
@@ -19,12 +19,11 @@ concordat gov vote $ID $(keys member1)
 concordat call '/app/accounts/{user0}/main' --as member0 --method PUT
 concordat call '/app/accounts/{user1}/main' --as member0 --method PUT
 concordat call '/app/accounts/{user0}/main/deposits' --as member0 --data '{"amount": 100}'
-TX=$(concordat call /app/transfers/main --as user0 --receipt receipt.json --output id \
+TX=$(concordat call /app/transfers/main --as user0 --committed --output id \
   --data '{"id": "rent-1", "to_user": "{user1}", "to_account": "main", "amount": 30}')
 concordat call /app/receipts/rent-1 --as user1 --header "x-ms-ccf-transaction-id: $TX" --wait > proof.json
 sed 's/.*"claim":"\({[^}]*}\)".*/\1/; s/\\"/"/g' proof.json | tr -d '\n' > claim.txt
-cp -r ../sandbox_0/ledger ledger
-cp -r ledger tampered
+cp -r ../sandbox_0/ledger tampered
 printf '\001' | dd of=$(ls -d tampered/ledger_1-*.committed) bs=1 seek=4000 conv=notrunc status=none
 `
 
@@ -38,7 +37,7 @@ concordat receipt verify proof.json --service-cert service_cert.pem --claims-fil
 sed 's/"claims_digest":"[^"]*/"claims_digest":"'$(printf %064d 0)'/' receipt.json > forged.json
 concordat receipt verify forged.json --service-cert service_cert.pem --output json || true
 concordat ledger show tampered --transaction $TX --service-cert service_cert.pem
-mkdir short && cp ledger/ledger_1-*.committed short
+mkdir short && cp ../sandbox_0/ledger/ledger_1-*.committed short
 concordat ledger verify short --service-cert service_cert.pem
 concordat ledger verify short --service-cert service_cert.pem --receipt receipt.json || echo "exit code $?"
 concordat ledger show ledger --governance --service-cert user0_cert.pem || echo "exit code $?"
@@ -47,6 +46,8 @@ concordat ledger show ledger --table public:ccf.gov.proposals_info --values --fr
 concordat ledger verify ledger --service-cert service_cert.pem --recovery-key member0_enc_privk.pem
 concordat follow ledger --service-cert service_cert.pem --to copy --allow virtual \
   --once --uncommitted --feed - --kind governance | grep -o '"the constitution was[^"]*"'
+grep -q $(concordat app digest ../../js-apps/banking) march.html && echo "the report names the app"
+grep -q $(openssl dgst -sha256 -r rules.js | cut -c1-64) march.html && echo "and the rules"
 `
 
 func TestAuditManual(t *testing.T) {
@@ -54,8 +55,9 @@ func TestAuditManual(t *testing.T) {
 	expectInOrder(t, runPage(t, fakeCheckout(t), page),
 		"entries 1 altered, 2 to ", "run again: ", "Insecure_Virtual",
 		"virtual: exit code 4", "nodes verifies (1)", "the evidence verifies:", "only the receipt",
-		`"exit_code":4`, "proven: this is what the service signed",
+		`"exit_code":4`, "signed, commit not proven: this is what the service signed",
 		"the ledger is valid", "the ledger is NOT valid", "exit code 4", "exit code 4",
 		"DISCREPANCY: it signs root", "exit code 4", `"state":"Accepted"`,
-		"opened with the recovered ledger secrets", "the constitution was changed by 2 of 3 votes")
+		"opened with the recovered ledger secrets", "the constitution was changed by 2 of 3 votes",
+		"the report names the app", "and the rules")
 }

@@ -10,7 +10,8 @@ import (
 // safeguardFlags name what must be checked. If one were empty, the command would report success
 // without that check. Other flags may be empty, which means none, or overrides a profile.
 var safeguardFlags = []string{
-	"against", "at-least", "claims-digest", "claims-file", "fingerprint", "pin", "transaction",
+	"against", "at-least", "claims-digest", "claims-file", "fingerprint", "floor", "pin",
+	"report", "transaction",
 }
 
 // refuseEmptySafeguards keeps an unset variable of the shell from switching a check off.

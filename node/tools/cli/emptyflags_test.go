@@ -15,7 +15,7 @@ func TestAnEmptyFlagSkipsNoCheck(t *testing.T) {
 	for command, flags := range map[string]string{
 		"join invitation":    "fingerprint",
 		"receipt verify r":   "claims-digest claims-file transaction",
-		"ledger verify l":    "at-least",
+		"ledger verify l":    "at-least floor report",
 		"recover plan l":     "at-least",
 		"model replay m q a": "pin",
 		"gov diff 1":         "against",

@@ -40,15 +40,15 @@ func (a *app) showGovernance(ctx context.Context, f showFlags, dirs []string) er
 	if first := d.First(); first > 1 {
 		return fmt.Errorf("the history starts with entry 1, the files given start with entry %d: name the directory that has the older ones too", first)
 	}
-	from, to, err := f.seqnoRange(d)
+	selection, err := a.selectEntries(&f, credential.Reader{}, dirs, d)
 	if err != nil {
 		return err
 	}
+	defer selection.stopTimes()
 	var replayer history.Replayer
 	if f.replay {
-		r := replay.New()
+		r := newReplayer()
 		defer r.Close()
-		r.VerifySNP(cluster.ScriptVerifier(cluster.Verifiers(attest.FormatSNP, time.Now)))
 		replayer = r
 	}
 	if ctx == nil {
@@ -57,14 +57,11 @@ func (a *app) showGovernance(ctx context.Context, f showFlags, dirs []string) er
 	h := &historyPrinter{
 		reader: history.New(replayer), names: map[string]string{},
 		proposed: map[string]proposalOrigin{},
-		out:      a.newEntryPrinter(), flags: f, from: from, to: to,
+		out:      a.newEntryPrinter(), entrySelection: selection,
 	}
-	if h.members, err = findMembers(d, f.member); err != nil {
-		return err
-	}
-	if f.serviceCert != "" {
-		if h.signed, err = a.auditSignatures(&f, dirs); err != nil {
-			return err
+	if h.audit != nil { // the record of members' requests is worth as much as its signature
+		if h.signed = h.audit.report; !h.signed.OK() {
+			return refused(fmt.Errorf("the service of that certificate did not sign this ledger, or it was altered or cut, so its history proves nothing: %s", firstFault(h.signed)))
 		}
 	}
 	readErr := h.walkLedger(ctx, d)
@@ -77,7 +74,17 @@ func (a *app) showGovernance(ctx context.Context, f showFlags, dirs []string) er
 	if readErr != nil && ctx.Err() != nil {
 		return readErr
 	}
+	if readErr == nil {
+		a.Warn(h.describeGaps()...)
+	}
 	return h.exitError(readErr)
+}
+
+// newReplayer returns what runs constitutions and ballots again. The caller closes it.
+func newReplayer() *replay.Replayer {
+	r := replay.New()
+	r.VerifySNP(cluster.ScriptVerifier(cluster.Verifiers(attest.FormatSNP, time.Now)))
+	return r
 }
 
 // exitError returns the error with the exit code. readErr is the error that ended the reading
@@ -93,26 +100,7 @@ func (h *historyPrinter) exitError(readErr error) error {
 	case h.summary.Unproven > 0 && !h.flags.allowUnproven:
 		return refused(errUnproven)
 	}
-	return nil
-}
-
-// auditSignatures audits a ledger, because the record of members' requests is worth as much as the
-// signature over it.
-func (a *app) auditSignatures(f *showFlags, dirs []string) (*audit.Report, error) {
-	cert, err := credential.Reader{}.ReadCert(f.serviceCert)
-	if err != nil {
-		return nil, fmt.Errorf("the service's certificate: %w", cmdutil.UsageIfMalformed(err))
-	}
-	r, err := audit.Verify(dirs, audit.Options{
-		ServiceCert: cert, NodeSignatures: f.nodeSignatures, Progress: a.auditProgress(),
-	})
-	if err != nil {
-		return nil, err
-	}
-	if !r.OK() || r.LastSigned.IsZero() {
-		return nil, refused(errors.New("the service of that certificate did not sign this ledger, or it was altered or cut, so its history proves nothing: `concordat ledger verify` says why"))
-	}
-	return r, nil
+	return h.selectionError()
 }
 
 // errLedgerChanged: the ledger changed between the audit and the reading.
@@ -127,15 +115,12 @@ func isCorruptLedger(err error) bool {
 
 // historyPrinter prints a history while it reads the ledger.
 type historyPrinter struct {
+	*entrySelection
 	reader *history.Reader
 	names  map[string]string // of the members in the events so far, by id
 	// proposed has the beginnings of all proposals so far, by id.
 	proposed map[string]proposalOrigin
 	out      *entryPrinter
-	flags    showFlags
-	from     ledger.Seqno
-	to       ledger.Seqno
-	members  map[string]bool // whose events are wanted; nil for all
 	summary  historySummary
 	signed   *audit.Report // nil if no check of the signatures was requested
 }
@@ -151,9 +136,12 @@ type historySummary struct {
 	SignedTo string `json:"signed_by_the_service_to,omitempty"`
 	// NodeSignedTo is the same, if only a node of it signed last.
 	NodeSignedTo string `json:"signed_by_a_node_to,omitempty"`
+	// CommittedTo is the last transaction whose commit a receipt proves.
+	CommittedTo string `json:"commit_proven_to,omitempty"`
 }
 
 func (s *historySummary) setSignedTo(r *audit.Report) {
+	s.CommittedTo = formatTxID(r.Committed)
 	if r.SignedBy == audit.ByService {
 		s.SignedTo = r.LastSigned.String()
 	} else {
@@ -178,10 +166,12 @@ func (h *historyPrinter) walkLedger(ctx context.Context, d *chunk.Dir) error {
 		if ev != nil && ev.Kind == history.Proposal {
 			h.proposed[ev.Proposal] = proposalOrigin{ev.MemberID, ev.ID}
 		}
-		if ev == nil || !h.matchesFilter(ev, e) && len(ev.Discrepancies) == 0 {
+		at, verdict, selected := h.selectEntry(e, it.Seqno)
+		if ev == nil || !(selected && h.matchesFilter(ev, e)) && len(ev.Discrepancies) == 0 {
 			return nil
 		}
 		view := h.flags.newEventView(ev)
+		view.Time, view.entryVerdict = formatSignedAt(at), verdict
 		return h.out.printEntry(view, func(w io.Writer) { h.writeEvent(w, view) })
 	})
 	if err == nil && len(d.Damaged()) > 0 {
@@ -196,7 +186,7 @@ func (h *historyPrinter) walkLedger(ctx context.Context, d *chunk.Dir) error {
 // matchesFilter reports whether an event is one that the flags ask for.
 func (h *historyPrinter) matchesFilter(ev *history.Event, e *ledger.Entry) bool {
 	touched := func(m ledger.MapWrites) bool { return slices.Contains(h.flags.tables, m.Name) }
-	return e.Seqno >= h.from && e.Seqno <= h.to && (h.members == nil || h.members[ev.MemberID]) &&
+	return (h.members == nil || h.members[ev.MemberID]) &&
 		(len(h.flags.tables) == 0 || slices.ContainsFunc(e.Public.Writes, touched))
 }
 
@@ -211,6 +201,9 @@ const (
 // what is not among Diffs.
 type eventView struct {
 	*history.Event
+	// Time is that of the entry. The event's SignedAt is by the member's clock.
+	Time string `json:"time,omitempty"`
+	entryVerdict
 	Diffs   []history.Diff `json:"diffs,omitempty"`
 	omitted int            // lines
 }
@@ -226,7 +219,7 @@ func (f *showFlags) newEventView(ev *history.Event) *eventView {
 	}
 	diffs, omitted := history.Diffs(ev.Details, maxLines, maxBytes)
 	ev.Incomplete = omitted.Titles
-	return &eventView{ev, diffs, omitted.Lines}
+	return &eventView{Event: ev, Diffs: diffs, omitted: omitted.Lines}
 }
 
 // writeEvent prints an event. If it is incomplete, that comes first.
@@ -236,6 +229,12 @@ func (h *historyPrinter) writeEvent(w io.Writer, s *eventView) {
 			fmt.Sprintf("--full prints all of %s: %s", s.ID, s.Incomplete)))
 	}
 	h.writeEventSummary(w, s.Event)
+	if s.Time != "" {
+		fmt.Fprintf(w, "%10stime of the entry %s\n", "", s.Time)
+	}
+	if s.Verdict != "" && s.Verdict != audit.Proven.String() {
+		fmt.Fprintf(w, "%10sthe entry is %s\n", "", s.sentence)
+	}
 	for _, d := range s.Diffs {
 		fmt.Fprintf(w, "%10s%s:\n", "", d.Title)
 		for _, line := range d.Lines {
@@ -340,5 +339,8 @@ func (s *historySummary) writeText(w io.Writer) {
 			"  not checked whose ledger this is: name the service's certificate with --service-cert")
 	default:
 		fmt.Fprintf(w, "  signed by the service of the certificate given, up to %s\n", s.SignedTo)
+	}
+	if s.SignedTo+s.NodeSignedTo != "" {
+		fmt.Fprintf(w, "  %s\n", describeCommit(s.CommittedTo))
 	}
 }

@@ -94,6 +94,7 @@ func TestShowGovernanceOfOldReleases(t *testing.T) {
 // request.
 func TestUnprovenDecisions(t *testing.T) {
 	h := &historyPrinter{summary: historySummary{Summary: history.Summary{Unproven: 1}}}
+	h.entrySelection = &entrySelection{flags: &showFlags{}}
 	if err := h.exitError(nil); !errors.Is(err, errUnproven) || cmdutil.ExitCode(err) !=
 		exitRefused {
 		t.Errorf("%v", err)

@@ -9,13 +9,13 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"concordat/governance/history"
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/audit"
 	"concordat/ledger/base/diff"
 	"concordat/ledger/base/escape"
 	"concordat/ledger/chunk"
@@ -24,6 +24,7 @@ import (
 	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/backup"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/rowtext"
 )
 
 func (a *app) ledgerCmd() *cobra.Command {
@@ -39,6 +40,7 @@ type showFlags struct {
 	tables       []string
 	values, full bool
 	recoveryKeys []string
+	receipts     []string
 
 	governance, replay bool
 	serviceCert        string
@@ -53,45 +55,67 @@ func (a *app) ledgerShowCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "show DIR...",
 		Short: "Print a ledger's entries, or what members did",
-		Long: "Prints one line for each entry: transaction id, file and offset, size, and the tables it touches. --values prints the\n" +
-			"rows too. Private tables are encrypted, and only their size shows. With the recovery keys of as many members as the\n" +
-			"threshold says, their rows are printed like others. Keys stay on this machine.\n\n" +
-			"With --service-cert or --recovery-key the ledger is audited first, and each entry is printed with a verdict. Exit code 4\n" +
-			"means that an entry was altered or is not proven, and 3 that the one of --transaction is not signed yet.\n\n" +
+		Long: "Prints each entry: transaction id, file and offset, size, time, and the tables it touches. --values prints the rows\n" +
+			"too. An entry's time is that of the first signature that covers it. Private tables are encrypted, and only their size\n" +
+			"shows. The recovery keys of as many members as the threshold says open them: all tables, of the whole ledger.\n" +
+			"Warnings count the entries that could not be opened or have no time, and name those that the files lack.\n\n" +
+			"With --service-cert or --recovery-key the ledger is audited first, and each entry is printed with a verdict. A signed\n" +
+			"entry may never have been committed: --receipt proves that it was. Exit code 4 means that an entry of the range was\n" +
+			"altered, is not proven or may hide a row of --table, and 3 that the one of --transaction is not signed yet.\n\n" +
 			"--governance prints what members did instead: every proposal, ballot, withdrawal and acknowledgement, and what was\n" +
 			"decided. Each member's signature and each proposal's id are checked again, and each decision must fit its ballots.\n" +
 			"--replay also runs the constitution of the time, the ballots and the accepted proposals again. Each discrepancy is\n" +
 			"shown with its transaction, and the exit code is then 4. Without --service-cert all of the ledger could be forged, the\n" +
 			"members too. Code and data that a vote changes are printed as differences. An event with more of them than fit a few\n" +
 			"screens begins with a warning, and --full prints all.\n\n" +
-			"--nodes verifies the evidence of every node that the service ever had, as of the time when it was endorsed, or of\n" +
-			"--at. --governance shows whether the members trusted that code. Exit code 4 means that some evidence does not verify.",
+			"--nodes audits the whole ledger, and verifies the evidence of every node that the service ever had, as of the time when\n" +
+			"it was endorsed, or of --at. --governance shows whether the members trusted that code. Exit code 4 means that the\n" +
+			"ledger or some evidence does not verify.",
 		Example: "  concordat ledger show ledger --transaction 2.145 --service-cert service_cert.pem --recovery-key member0_enc_privk.pem\n  concordat ledger show ledger --table public:ccf.gov.proposals_info --values\n" +
-			"  concordat ledger show ledger --governance --replay --service-cert service_cert.pem\n  concordat ledger show ledger --nodes --allow virtual",
+			"  concordat ledger show ledger --governance --replay --service-cert service_cert.pem\n  concordat ledger show ledger --nodes --service-cert service_cert.pem",
 		Args: atLeastOne("the ledger's directories"),
 		RunE: func(c *cobra.Command, args []string) error {
-			backup.WarnOfTail(a.App, args)
-			if f.nodes {
-				return attest.VerifyLedgerNodes(a.App, &f.policy, args)
+			if err := a.checkFlagRules(c, showRules); err != nil {
+				return err
 			}
 			if err := f.validateAndNormalize(); err != nil {
 				return err
 			}
-			if f.governance {
+			backup.WarnOfTail(a.App, args)
+			switch files := cmdutil.CredentialReader(c); {
+			case f.nodes:
+				return a.showNodes(&f, files, args)
+			case f.governance:
 				return a.showGovernance(c.Context(), f, args)
+			default:
+				return f.explainDamage(a.showLedger(f, files, args))
 			}
-			err := a.showLedger(f, cmdutil.CredentialReader(c), args)
-			if f.transaction != "" && err != nil && isCorruptLedger(err) {
-				err = refused(fmt.Errorf("%s was altered, or an entry near it: %w",
-					f.transaction, err))
-			}
-			return err
 		},
 	}
+	f.addFlags(c)
+	return c
+}
+
+// explainDamage turns an unreadable entry into a verdict, if one was asked for.
+func (f *showFlags) explainDamage(err error) error {
+	switch {
+	case !isCorruptLedger(err):
+		return err
+	case f.transaction != "":
+		return refused(fmt.Errorf("%s was altered, or an entry near it: %w", f.transaction, err))
+	case f.needsAudit():
+		return refused(fmt.Errorf("the list ends early: %w", err))
+	}
+	return err
+}
+
+func (f *showFlags) needsAudit() bool { return f.serviceCert != "" || len(f.recoveryKeys) > 0 }
+
+func (f *showFlags) addFlags(c *cobra.Command) {
 	c.Flags().Var(&f.from, "from",
 		"first entry to print: a seqno, a transaction id, or a time as in 2026-03 or 2026-03-01 (UTC)")
 	c.Flags().Var(&f.to, "to",
-		"last entry to print, in the same forms; a day or month counts whole")
+		"last entry to print, in the same forms; a day or month counts whole, and a time of day is the first that is left out")
 	c.Flags().StringVar(&f.transaction, "transaction", "",
 		"only this transaction, with its rows, as in 2.145")
 	c.Flags().StringVar(&f.member, "member", "",
@@ -109,6 +133,8 @@ func (a *app) ledgerShowCmd() *cobra.Command {
 		"with --governance: run the constitution and the ballots again")
 	c.Flags().StringVar(&f.serviceCert, "service-cert", "",
 		"certificate of the service that must have signed the ledger")
+	c.Flags().StringArrayVar(&f.receipts, "receipt", nil,
+		"with --service-cert: receipt that proves the commit of its transaction and of all before it; may be repeated")
 	c.Flags().BoolVar(&f.nodeSignatures, "accept-node-signatures", false,
 		"with --service-cert: accept a ledger that only nodes of the service signed last, as CCF wrote it before version 6")
 	c.Flags().BoolVar(&f.allowUnproven, "allow-unproven", false,
@@ -116,21 +142,23 @@ func (a *app) ledgerShowCmd() *cobra.Command {
 	c.Flags().BoolVar(&f.nodes, "nodes", false,
 		"verify the evidence of all nodes about their code and machine")
 	f.policy.AddFlags(c)
-	return c
 }
 
-// validateAndNormalize checks the flags against each other.
+// namesPrivateTable reports whether --table asks for rows that are encrypted.
+func (f *showFlags) namesPrivateTable() bool {
+	return slices.ContainsFunc(f.tables, func(name string) bool { return !ledger.IsPublic(name) })
+}
+
+// validateAndNormalize checks the values of the flags against each other.
 func (f *showFlags) validateAndNormalize() error {
 	switch {
-	case f.replay && !f.governance:
-		return usage("--replay needs --governance")
-	case f.governance && (f.values || len(f.recoveryKeys) > 0):
-		return usage("--governance excludes --values and --recovery-key")
+	case f.nodes:
+		return f.policy.Validate()
+	case f.governance && f.namesPrivateTable():
+		return usage("--governance reads no private table: give --table a name that begins with public:, as in %s", tables.Constitution)
 	case f.transaction == "":
 		f.values = f.values || f.full || len(f.recoveryKeys) > 0
 		return f.validateRange()
-	case f.from.text != "" || f.to.text != "":
-		return usage("--transaction excludes --from and --to")
 	}
 	if _, err := ledger.ParseTxID(f.transaction); err != nil {
 		return usage("--transaction %q: %w", f.transaction, err)
@@ -141,16 +169,16 @@ func (f *showFlags) validateAndNormalize() error {
 
 // entryView is one entry in the output of ledger show.
 type entryView struct {
-	ID          string      `json:"transaction_id"`
-	File        string      `json:"file"`
-	Offset      int64       `json:"offset"`
-	Size        int         `json:"size"`
-	Flags       uint8       `json:"flags,omitempty"`
-	Claims      string      `json:"claims_digest,omitempty"`
-	Private     int         `json:"private_bytes"`
-	Verdict     string      `json:"verdict,omitempty"`
-	Tables      []tableView `json:"tables"`
-	verdictText string      // the verdict as a sentence
+	ID       string `json:"transaction_id"`
+	File     string `json:"file"`
+	Offset   int64  `json:"offset"`
+	Size     int    `json:"size"`
+	Flags    uint8  `json:"flags,omitempty"`
+	Claims   string `json:"claims_digest,omitempty"`
+	Private  int    `json:"private_bytes"`
+	SignedAt string `json:"signed_at,omitempty"`
+	entryVerdict
+	Tables []tableView `json:"tables"`
 }
 
 type tableView struct {
@@ -167,10 +195,8 @@ var errStopWalk = errors.New("enough")
 
 // entryRenderer prints the entries that the flags ask for.
 type entryRenderer struct {
-	flags   showFlags
-	dir     *chunk.Dir
-	members map[string]bool // whose requests are wanted; nil for all entries
-	audit   *entryAudit     // nil if nothing is to be verified
+	*entrySelection
+	unopened int // entries of the range whose private part stays encrypted
 	// the constitution after constitutionSeqno, "" if that is unknown
 	constitution      string
 	constitutionSeqno ledger.Seqno
@@ -181,25 +207,16 @@ func (a *app) showLedger(f showFlags, files credential.Reader, dirs []string) er
 	if err != nil {
 		return err
 	}
-	from, to, err := f.seqnoRange(d)
+	selection, err := a.selectEntries(&f, files, dirs, d)
 	if err != nil {
 		return err
 	}
-	v := &entryRenderer{flags: f, dir: d}
-	if v.members, err = findMembers(d, f.member); err != nil {
-		return err
-	}
-	if f.serviceCert != "" || len(f.recoveryKeys) > 0 {
-		if v.audit, err = a.auditEntries(&f, files, dirs, from, min(to, d.Last())); err != nil {
-			return err
-		}
-	}
-	out := a.newEntryPrinter()
-	err = d.WalkParsed(from, func(e *ledger.Entry, it chunk.Item) error {
-		if it.Seqno > to {
+	defer selection.stopTimes()
+	v, out := &entryRenderer{entrySelection: selection}, a.newEntryPrinter()
+	err = d.WalkParsed(v.from, func(e *ledger.Entry, it chunk.Item) error {
+		if it.Seqno > v.to {
 			return errStopWalk
 		}
-		v.audit.observePrinted(e)
 		view, err := v.renderEntry(e, it)
 		if view == nil || err != nil {
 			return err
@@ -213,10 +230,62 @@ func (a *app) showLedger(f showFlags, files credential.Reader, dirs []string) er
 		fmt.Fprintln(a.Err,
 			"concordat: no entry to show: the folders hold none in this range, or none with a public table of this name (others are encrypted)")
 	}
-	if err = errors.Join(err, out.closeList()); err == nil && v.audit != nil {
-		err = v.audit.exitError(f.transaction)
+	if err = errors.Join(err, out.closeList()); err != nil {
+		return err
 	}
-	return err
+	a.Warn(v.describeGaps()...)
+	if v.unopened > 0 && (f.namesPrivateTable() || f.values && len(f.tables) == 0) {
+		a.Warn(escape.Plural(v.unopened, "entry", "entries") +
+			" with private tables could not be opened, so their rows are not listed")
+	}
+	if err := v.selectionError(); err != nil {
+		return err
+	}
+	if v.unopened > 0 && f.namesPrivateTable() && v.audit != nil {
+		return refused(errUnopened)
+	}
+	return nil
+}
+
+var errUnopened = errors.New("the list may lack rows of a private table, which only members' recovery keys open: see --recovery-key")
+
+// showNodes verifies the evidence of the nodes in the signed part of a ledger.
+func (a *app) showNodes(f *showFlags, files credential.Reader, dirs []string) error {
+	o, err := f.auditOptions(files)
+	if err != nil {
+		return err
+	}
+	r, err := a.auditLedger(dirs, o)
+	if err != nil {
+		return err
+	}
+	if !r.OK() {
+		return refused(fmt.Errorf("the ledger does not verify, so a list of its nodes proves nothing: %s", firstFault(r)))
+	}
+	nodes := attest.LedgerNodes{}
+	if err := a.walkSigned(dirs, o, r, nodes.AddEntry); err != nil {
+		return err
+	}
+	if f.serviceCert == "" {
+		a.Warn("not checked whose ledger this is: name the service's certificate with --service-cert")
+	}
+	if u := r.Unsigned; u != nil {
+		a.Warn(fmt.Sprintf("%s to %s are not signed yet, and were left out", u.First, u.Last))
+	}
+	if r.EndsEarly != nil {
+		a.Warn(describeEarlyEnd(r.EndsEarly))
+	}
+	return nodes.Print(a.App, &f.policy)
+}
+
+// firstFault returns the first finding that fails an audit.
+func firstFault(r *audit.Report) string {
+	for _, f := range r.Findings {
+		if f.Severity != audit.Odd {
+			return f.String()
+		}
+	}
+	return "`concordat ledger verify` says why"
 }
 
 // entryPrinter prints entries one at a time, because a ledger does not fit in memory. As JSON it is
@@ -267,16 +336,25 @@ func (l *entryPrinter) closeList() (err error) {
 
 // renderEntry returns what to print of an entry, nil for nothing.
 func (v *entryRenderer) renderEntry(e *ledger.Entry, it chunk.Item) (*entryView, error) {
+	at, verdict, selected := v.selectEntry(e, it.Seqno)
+	if !selected || v.members != nil &&
+		(e.Seqno == 1 || !hasMemberRequest(e.Public.Writes, v.members)) {
+		return nil, nil
+	}
 	s := &entryView{
+		SignedAt: formatSignedAt(at), entryVerdict: verdict,
 		ID: e.ID().String(), File: it.File, Offset: it.Offset, Size: len(it.Raw),
 		Flags: uint8(e.Header.Flags), Private: len(e.Sealed), Tables: []tableView{},
 	}
 	if !e.Public.Claims.IsZero() {
 		s.Claims = e.Public.Claims.Hex()
 	}
-	writes, err := v.audit.decryptWrites(e)
+	writes, whole, err := v.audit.decryptWrites(e)
 	if err != nil {
 		return nil, &chunk.Error{File: it.File, Offset: it.Offset, Err: err}
+	}
+	if !whole {
+		v.unopened++
 	}
 	wanted := len(v.flags.tables) == 0
 	for _, m := range writes {
@@ -285,11 +363,9 @@ func (v *entryRenderer) renderEntry(e *ledger.Entry, it chunk.Item) (*entryView,
 			s.Tables = append(s.Tables, v.flags.renderTable(&m))
 		}
 	}
-	if !wanted || v.members != nil &&
-		(e.Seqno == 1 || !hasMemberRequest(e.Public.Writes, v.members)) {
+	if !wanted {
 		return nil, nil
 	}
-	s.Verdict, s.verdictText = v.audit.recordVerdict(e.Seqno)
 	return s, v.diffConstitution(s, e)
 }
 
@@ -376,35 +452,20 @@ func findMembers(d *chunk.Dir, who string) (map[string]bool, error) {
 }
 
 func (f *showFlags) renderTable(m *ledger.MapWrites) tableView {
-	t := tableView{Name: m.Name, Writes: len(m.Writes), Removes: len(m.Removes)}
+	t := tableView{
+		Name: rowtext.Format([]byte(m.Name)), Writes: len(m.Writes), Removes: len(m.Removes),
+	}
 	if !f.values {
 		return t
 	}
 	t.Rows = map[string]string{}
 	for _, w := range m.Writes {
-		t.Rows[textOrHex(w.Key)] = textOrHex(w.Value)
+		t.Rows[rowtext.Format(w.Key)] = rowtext.Format(w.Value)
 	}
 	for _, key := range m.Removes {
-		t.Removed = append(t.Removed, textOrHex(key))
+		t.Removed = append(t.Removed, rowtext.Format(key))
 	}
 	return t
-}
-
-// textOrHex returns text unchanged, and other bytes in hex.
-func textOrHex(b []byte) string {
-	if utf8.Valid(b) && !hasControl(b) {
-		return string(b)
-	}
-	return fmt.Sprintf("0x%x", b)
-}
-
-func hasControl(b []byte) bool {
-	for _, c := range b {
-		if c < 0x20 && c != '\n' && c != '\r' && c != '\t' {
-			return true
-		}
-	}
-	return false
 }
 
 func (s *entryView) writeText(w io.Writer) {
@@ -413,11 +474,14 @@ func (s *entryView) writeText(w io.Writer) {
 		fmt.Fprintf(w, ", %d private", s.Private)
 	}
 	fmt.Fprintln(w)
-	if s.verdictText != "" {
-		fmt.Fprintf(w, "           %s\n", s.verdictText)
+	if s.SignedAt != "" {
+		fmt.Fprintf(w, "           time %s\n", s.SignedAt)
+	}
+	if s.sentence != "" {
+		fmt.Fprintf(w, "           %s\n", s.sentence)
 	}
 	for _, t := range s.Tables {
-		fmt.Fprintf(w, "           %s: %s, %s\n", escape.Line(t.Name),
+		fmt.Fprintf(w, "           %s: %s, %s\n", escape.Exact(t.Name),
 			escape.Plural(t.Writes, "write", "writes"),
 			escape.Plural(t.Removes, "remove", "removes"))
 		for _, line := range t.diffLines {
@@ -427,10 +491,10 @@ func (s *entryView) writeText(w io.Writer) {
 			continue
 		}
 		for _, k := range slices.Sorted(maps.Keys(t.Rows)) {
-			fmt.Fprintf(w, "             %s = %s\n", escape.Line(k), escape.Line(t.Rows[k]))
+			fmt.Fprintf(w, "             %s\n", rowtext.WriteLine(k, t.Rows[k]))
 		}
 		for _, k := range t.Removed {
-			fmt.Fprintf(w, "             %s is removed\n", escape.Line(k))
+			fmt.Fprintf(w, "             %s\n", rowtext.RemoveLine(k))
 		}
 	}
 }

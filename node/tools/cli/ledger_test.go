@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -27,17 +29,16 @@ func TestShowLedgerRanges(t *testing.T) {
 		count int
 		text  string
 	}{
-		"--from 4.120 --to 4.121": {exitOK, 2, "4.120 "},
-		"--from 120 --to 4.121":   {exitOK, 2, "4.121 "},
-		"--from 1.120":            {exitError, 0, "transaction 1.120 is not in this ledger, which has 4.120 in its place"},
-		"--to 4.9999":             {exitError, 0, "transaction 4.9999 is not in these files, which have 1 to 1"},
-		"--from 2020-01-01":       {exitOK, last, ""},
-		// entries under the first signature may be older
-		"--to 2020-01-01":       {exitOK, 2, ""},
-		"--to 2100-01-01":       {exitOK, last, ""},
-		"--to 0":                {exitUsage, 0, "is after --to 0"},
-		"--from 0x78 --to 1_21": {exitOK, 2, "4.120 "},
-		"--from 01/02/2026":     {exitUsage, 0, "want a seqno, a transaction id as in 2.145, or a time as in 2026-03-01"},
+		"--from 4.120 --to 4.121":                 {exitOK, 2, "4.120 "},
+		"--from 120 --to 4.121":                   {exitOK, 2, "4.121 "},
+		"--from 1.120":                            {exitError, 0, "transaction 1.120 is not in this ledger, which has 4.120 in its place"},
+		"--to 4.9999":                             {exitError, 0, "transaction 4.9999 is not in these files, which have 1 to 1"},
+		"--from 2020-01-01":                       {exitOK, last, ""},
+		"--to 2020-01-01":                         {exitOK, 0, "no entry to show"},
+		"--to 2100-01-01":                         {exitOK, last, ""},
+		"--to 0":                                  {exitUsage, 0, "is after --to 0"},
+		"--from 0x78 --to 1_21":                   {exitOK, 2, "4.120 "},
+		"--from 01/02/2026":                       {exitUsage, 0, "want a seqno, a transaction id as in 2.145, or a time as in 2026-03-01"},
 		"--from 2026-03-02 --to 2026-03-01T10:00": {exitUsage, 0, "is after --to"},
 		"--from 2026-03 --to 2026-02":             {exitUsage, 0, "is after --to"},
 		"--to 2100-01":                            {exitOK, last, ""},
@@ -52,36 +53,34 @@ func TestShowLedgerRanges(t *testing.T) {
 	}
 }
 
-// After an election another clock counts. No entry of a time may be left out.
-func TestTimeRangeWithClockRegression(t *testing.T) {
-	for _, tt := range []struct {
-		from, to    string
-		first, last ledger.Seqno
-	}{
-		{"2026-03-01T12:00", "", 11, maxSeqno},
-		{"2026-03-01T12:01", "", 31, maxSeqno},
-		{"", "2026-03-01T11:59:59", 1, 40},
-		{"", "2026-03-01T11:30", 1, 20},
-		{"2026-03-01T11:59:59", "2026-03-01T11:59:59", 11, 40},
-		{"2026-03-02", "2026-03-02", 41, maxSeqno},
-		{"2026-03", "2026-03", 1, maxSeqno},
-		{"2026-04", "2026-04", 41, maxSeqno},
+// After an election another clock counts. Each entry is still in the period of its own time.
+func TestPeriodsWithClockRegression(t *testing.T) {
+	var times []signatureTime
+	for i, at := range []string{"11:00:00", "12:00:00", "11:59:58", "13:00:00"} {
+		when := fixture.Must(time.Parse(time.DateTime, "2026-03-01 "+at))(t)
+		times = append(times, signatureTime{ledger.Seqno(2 * (i + 1)), when.Unix()})
+	}
+	for period, want := range map[[2]string][]ledger.Seqno{
+		{"2026-03", "2026-03-01T12:00"}:    {1, 2, 5, 6},
+		{"2026-03-01T12:00", "2026-03"}:    {3, 4, 7, 8},
+		{"2026-03-01", "2026-03-01"}:       {1, 2, 3, 4, 5, 6, 7, 8},
+		{"2", "2026-03-01T13:00:00+01:00"}: {2, 5, 6},
+		{"2026-02", "2026-02"}:             nil,
+		{"2026-03-02", "2026-04"}:          nil,
 	} {
-		var f showFlags
-		for p, text := range map[*ledgerPosition]string{&f.from: tt.from, &f.to: tt.to} {
-			if text != "" {
-				fixture.Check(t, p.Set(text))
+		s := entrySelection{flags: &showFlags{}}
+		fixture.Check(t, errors.Join(s.flags.from.Set(period[0]), s.flags.to.Set(period[1])))
+		s.from, s.to = s.flags.seqnoRange()
+		s.nextTime, s.stopTimes = iter.Pull(slices.Values(times))
+		var got []ledger.Seqno
+		for seqno := ledger.Seqno(1); seqno <= 9; seqno++ {
+			if _, _, selected := s.selectEntry(nil, seqno); selected {
+				got = append(got, seqno)
 			}
 		}
-		s := timeRange{flags: &f, from: 1, to: maxSeqno}
-		for i, at := range []string{"11:00:00", "12:00:00", "11:59:58", "13:00:00"} {
-			when := fixture.Must(time.Parse(time.DateTime, "2026-03-01 "+at))(t)
-			s.observeSignature(ledger.Seqno(10*(i+1)), when)
-		}
-		if s.from != tt.first || s.to != tt.last {
-			t.Errorf("%q to %q: %d to %d, want %d to %d", tt.from, tt.to, s.from,
-				s.to, tt.first, tt.last)
-		}
+		s.stopTimes()
+		fixture.SlicesEqual(t, got, want, period)
+		fixture.Equal(t, s.untimed, 1, period)
 	}
 }
 
@@ -126,16 +125,16 @@ func TestShowOneTransaction(t *testing.T) {
 		want      string
 	}{
 		{whole, "2.31" + cert + key(0) + key(1), exitOK,
-			"proven: this is what the service signed\n           records: 1 write, 0 removes\n             1 = after rekey 1 private 1\n"},
+			" signed, commit not proven: this is what the service signed\n           records: 1 write, 0 removes\n             1 = after rekey 1 private 1\n"},
 		{whole, "2.26" + cert, exitOK, "public:records: 0 writes, 1 remove\n             101 is removed\n"},
-		{whole, "2.31" + cert, exitOK, "87 private\n           proven: "},
+		{whole, "2.31" + cert, exitOK, "87 private\n           time 20"},
 		{whole, "2.31" + key(0) + key(1), exitOK, "by whom is not checked"},
 		{whole, "2.31" + key(0), exitError, "not enough recovery shares: name the keys of as many"},
 		{whole, "2.31" + cert + key(0) + key(1) + " --output json", exitOK, `"verdict":"proven"`},
 		{whole, "2.31" + key(0) + key(1) + " --output json", exitOK, `"verdict":"consistent"`},
 		{otherRules, "2.159" + cert, exitOK, "export function validate(input)"}, // no difference
 		{altered, "2.31" + cert, exitRefused, "ALTERED: this is not what was signed"},
-		{altered, "2.30" + cert, exitOK, "proven: "},
+		{altered, "2.30" + cert, exitOK, " signed, commit not proven: "},
 		{readErr, "2.31" + cert, exitRefused, "2.31 was altered, or an entry near it"},
 		{unsigned, "2.171" + cert, exitNotReady, "2.171 is not signed yet"},
 		{whole, "2.31 --service-cert " +

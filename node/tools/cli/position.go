@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"iter"
 	"strconv"
 	"time"
 
@@ -61,24 +62,19 @@ func (p *ledgerPosition) String() string { return p.text }
 // Type implements pflag.Value.
 func (p *ledgerPosition) Type() string { return "place" }
 
-// seqnoRange returns the requested entries. Between two signatures nothing tells when an entry was
-// made. So for a time it returns all entries that may belong to it.
-func (f *showFlags) seqnoRange(d *chunk.Dir) (from, to ledger.Seqno, err error) {
-	from, to = max(f.from.id.Seqno, 1), f.to.id.Seqno
-	for _, p := range []*ledgerPosition{&f.from, &f.to} {
-		if err := p.checkInLedger(d); err != nil {
-			return 0, 0, err
-		}
-	}
-	if f.to.text == "" || !f.to.at.IsZero() {
-		to = maxSeqno
-	}
-	if !f.from.at.IsZero() || !f.to.at.IsZero() {
-		if from, to, err = f.resolveTimes(d, from, to); err != nil {
-			return 0, 0, err
-		}
-	}
-	return from, to, nil
+// seqnoRange returns the seqnos that the flags ask for. A time leaves its end of the range open.
+func (f *showFlags) seqnoRange() (from, to ledger.Seqno) {
+	return max(f.from.id.Seqno, 1), cmp.Or(f.to.id.Seqno, maxSeqno)
+}
+
+// hasPeriod reports whether an end of the range is a time.
+func (f *showFlags) hasPeriod() bool { return !f.from.at.IsZero() || !f.to.at.IsZero() }
+
+// isInPeriod reports whether a time is in the period, which has its start but not its end. So
+// adjacent periods share no entry. The clock of a new primary may be behind that of the last one,
+// so a period need not be one run of seqnos.
+func (f *showFlags) isInPeriod(at time.Time) bool {
+	return !at.Before(f.from.at) && (f.to.at.IsZero() || at.Before(f.to.until))
 }
 
 // validateRange checks only the flags.
@@ -110,48 +106,40 @@ func (p *ledgerPosition) checkInLedger(d *chunk.Dir) error {
 
 var errNoTimes = errors.New("this ledger has no times, like all of CCF before version 5: name a seqno or a transaction id instead")
 
-// resolveTimes replaces times by seqnos, with the times of the signatures.
-func (f *showFlags) resolveTimes(d *chunk.Dir, from, to ledger.Seqno) (ledger.Seqno,
-	ledger.Seqno, error) {
-	s := timeRange{flags: f, from: from, to: to}
-	err := d.WalkParsed(max(d.First(), 1), func(e *ledger.Entry, it chunk.Item) error {
-		if at, ok := receipt.SignedAt(e.Public.Writes); ok {
-			s.observeSignature(it.Seqno, at)
-		}
-		return nil
-	})
-	if err != nil {
-		return 0, 0, err
-	}
-	if !s.hasTimes {
-		return 0, 0, errNoTimes
-	}
-	return s.from, s.to, nil
+// signatureTime is the time in a signature transaction. It is also the time of all entries since
+// the signature before.
+type signatureTime struct {
+	seqno ledger.Seqno
+	unix  int64 // 0 if it has none
 }
 
-// timeRange is the part of a ledger between two times. The clock of a new primary may be slower
-// than that of the last one, so times can go back.
-type timeRange struct {
-	flags           *showFlags
-	from, to        ledger.Seqno
-	hasTimes, begun bool
+func newSignatureTime(e *ledger.Entry) signatureTime {
+	s := signatureTime{seqno: e.Seqno}
+	if at, ok := receipt.SignedAt(e.Public.Writes); ok {
+		s.unix = at.Unix()
+	}
+	return s
 }
 
-func (s *timeRange) observeSignature(seqno ledger.Seqno, at time.Time) {
-	s.hasTimes = true
-	s.begun = s.begun || !at.Before(s.flags.from.at)
-	if !s.begun {
-		s.from = seqno + 1
+// readSignatureTimes reads ahead of a listing, without verifying anything. It ends at the first
+// damage, which the listing reports when it gets there.
+func readSignatureTimes(d *chunk.Dir, from ledger.Seqno) iter.Seq[signatureTime] {
+	return func(yield func(signatureTime) bool) {
+		_ = d.WalkParsed(from, func(e *ledger.Entry, _ chunk.Item) error {
+			if receipt.IsSignature(e.Public.Writes) && !yield(newSignatureTime(e)) {
+				return errStopWalk
+			}
+			return nil
+		})
 	}
-	if s.flags.to.at.IsZero() {
-		return
+}
+
+// formatSignedAt returns "" for an entry without a time.
+func formatSignedAt(at time.Time) string {
+	if at.IsZero() {
+		return ""
 	}
-	switch {
-	case at.Before(s.flags.to.until):
-		s.to = maxSeqno
-	case s.to == maxSeqno:
-		s.to = seqno
-	}
+	return at.UTC().Format(time.RFC3339)
 }
 
 // maxSeqno is the upper bound of an open-ended range.

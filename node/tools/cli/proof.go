@@ -12,6 +12,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/ledger/chunk"
+	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
 	"concordat/node/client/credential"
 	"concordat/node/tools/cli/cmdutil"
@@ -23,34 +24,48 @@ type entryAudit struct {
 	trusted    bool // the service's certificate was given
 	worst      audit.Verdict
 	hasVerdict bool
+	times      []signatureTime
 	// audited and printed are digests over the leaves of the entries, as they were read for each.
 	audited, printed ledger.Digest
 }
 
 var (
-	errNotProven = errors.New("not every entry shown is proven: `concordat ledger verify` says why")
+	errNotProven = errors.New("not every entry of the range is proven, so the list may be wrong or incomplete: `concordat ledger verify` says why")
 	errNotSigned = errors.New("is not signed yet, so nothing proves that it will stay: ask again with a newer copy of the ledger")
 )
 
-// auditEntries audits a ledger. Older files may be missing.
+// auditOptions returns the audit of all modes. Only a list of entries can do without older files.
+func (f *showFlags) auditOptions(keys credential.Reader) (audit.Options, error) {
+	v := verifyFlags{
+		serviceCert: f.serviceCert, recoveryKeys: f.recoveryKeys, receipts: f.receipts,
+		nodeSignatures: f.nodeSignatures, partial: !f.governance && !f.nodes,
+	}
+	return v.auditOptions(keys)
+}
+
+// auditEntries audits a ledger, of which the entries from one seqno to another are read again.
 func (a *app) auditEntries(f *showFlags, keys credential.Reader, dirs []string, from,
 	to ledger.Seqno) (*entryAudit, error) {
-	v := verifyFlags{
-		serviceCert: f.serviceCert, recoveryKeys: f.recoveryKeys,
-		nodeSignatures: f.nodeSignatures, partial: true,
-	}
-	o, err := v.auditOptions(keys)
+	o, err := f.auditOptions(keys)
 	if err != nil {
 		return nil, err
 	}
 	p := &entryAudit{trusted: f.serviceCert != "", worst: audit.Proven}
-	o.Progress = a.auditProgress()
+	first := maxSeqno
 	o.Seen = func(s audit.Seen) {
+		if s.Seqno <= first { // the audit begins, or begins again
+			first, p.audited, p.times = s.Seqno, ledger.Digest{}, nil
+		}
 		if s.Seqno >= from && s.Seqno <= to {
 			p.audited = chainDigest(p.audited, s.Leaf)
 		}
+		covered := len(p.times) > 0 && p.times[len(p.times)-1].seqno >= to
+		if s.Seqno >= from && !covered && s.Entry != nil &&
+			receipt.IsSignature(s.Entry.Public.Writes) {
+			p.times = append(p.times, newSignatureTime(s.Entry))
+		}
 	}
-	r, err := audit.Verify(dirs, o)
+	r, err := a.auditLedger(dirs, o)
 	if err != nil {
 		return nil, err
 	}
@@ -84,34 +99,49 @@ func explainUnusableKeys(r *audit.Report) error {
 	return fmt.Errorf("%s: name the keys of as many members as the threshold says, each with --recovery-key", why)
 }
 
-// decryptWrites returns what an entry wrote, with its private part if that can be opened.
-func (p *entryAudit) decryptWrites(e *ledger.Entry) (ledger.WriteSet, error) {
+// decryptWrites returns what an entry wrote. whole is false if a private part stays encrypted.
+func (p *entryAudit) decryptWrites(e *ledger.Entry) (ws ledger.WriteSet, whole bool, err error) {
 	public := e.Public.Writes
 	if p == nil {
-		return public, nil
+		return public, len(e.Sealed) == 0, nil
 	}
 	private, err := p.report.Open(e)
 	if errors.Is(err, audit.ErrNoSecret) {
-		err = nil // its size shows
+		return public, false, nil
 	}
-	return slices.Concat(public, private), err
+	return slices.Concat(public, private), true, err
 }
 
-// recordVerdict returns the verdict on an entry, as one word and as a sentence, and records the
-// worst one for exitError.
-func (p *entryAudit) recordVerdict(seqno ledger.Seqno) (word, sentence string) {
+// entryVerdict is what the audit shows about an entry. It is zero if there was no audit.
+type entryVerdict struct {
+	Verdict      string `json:"verdict,omitempty"` // about the signature
+	CommitProven *bool  `json:"commit_proven,omitempty"`
+	sentence     string
+}
+
+// consistent takes the place of audit.Proven if the service's certificate was not given.
+const consistent = "consistent"
+
+// recordVerdict returns the verdict on an entry, and records the worst one for exitError.
+func (p *entryAudit) recordVerdict(seqno ledger.Seqno) entryVerdict {
 	if p == nil {
-		return "", ""
+		return entryVerdict{}
 	}
 	v := p.report.Of(seqno)
 	if !p.hasVerdict || verdictSeverity[v] > verdictSeverity[p.worst] {
 		p.worst, p.hasVerdict = v, true
 	}
-	if v == audit.Proven && !p.trusted {
-		return "consistent",
+	committed := v == audit.Proven && seqno <= p.report.Committed.Seqno
+	out := entryVerdict{v.String(), &committed, verdictTexts[v]}
+	switch {
+	case committed:
+		out.sentence = "signed and committed: proven by the receipt of " +
+			p.report.Committed.String()
+	case v == audit.Proven && !p.trusted:
+		out.Verdict, out.sentence = consistent,
 			"as it was signed, but by whom is not checked: name the service's certificate with --service-cert"
 	}
-	return v.String(), verdictTexts[v]
+	return out
 }
 
 // isUnsoundBefore reports whether an entry before this one may say something else than was signed.
@@ -124,13 +154,13 @@ var verdictSeverity = map[audit.Verdict]int{
 }
 
 var verdictTexts = map[audit.Verdict]string{
-	audit.Proven:   "proven: this is what the service signed",
+	audit.Proven:   "signed, commit not proven: this is what the service signed",
 	audit.Unsigned: "not signed yet",
 	audit.Unknown:  "NOT proven",
 	audit.Altered:  "ALTERED: this is not what was signed",
 }
 
-// exitError returns the error for the entries that were printed.
+// exitError returns the error for the entries of the range.
 func (p *entryAudit) exitError(transaction string) error {
 	switch {
 	case p.printed != p.audited:

@@ -60,6 +60,9 @@ func (a *app) receiptVerifyCmd() *cobra.Command {
 			"  concordat receipt verify tool.tgz.cose --service-cert service_cert.pem --file tool.tgz",
 		Args: exactArgs(1, "the receipt's file, or -"),
 		RunE: func(c *cobra.Command, args []string) error {
+			if err := a.checkFlagRules(c, receiptRules); err != nil {
+				return err
+			}
 			if err := f.proof.load(c); err != nil {
 				return err
 			}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +15,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/receipt"
 	"concordat/node/client/credential"
+	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/backup"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/receiptfile"
@@ -29,6 +31,10 @@ type verifyFlags struct {
 	committed      bool
 	nodeSignatures bool
 	maxFindings    int
+
+	report, floor string
+	allowUnproven bool          // with report
+	policy        attest.Policy // with report
 }
 
 func (a *app) ledgerVerifyCmd() *cobra.Command {
@@ -40,13 +46,20 @@ func (a *app) ledgerVerifyCmd() *cobra.Command {
 			"signature and certificate. With --service-cert, valid means that this service signed the ledger. With members' recovery\n" +
 			"keys, as many as the threshold asks, private tables are opened and checked too. A finding names file and offset.\n" +
 			"Exit code 4 means that the ledger was altered, is incomplete, or is not proven to be the service's; a part that is not\n" +
-			"signed yet is reported, not refused. CCF before version 6 did not sign as the service: --accept-node-signatures.",
+			"signed yet is reported, not refused. CCF before version 6 did not sign as the service: --accept-node-signatures.\n" +
+			"A signed entry may never have been committed: --receipt proves the commit of its transaction and of all before it.\n\n" +
+			"--report also replays governance and verifies the evidence of all nodes; exit code 4 then means that one of the three\n" +
+			"checks failed. It writes a page to print and file, and the same as JSON. Give either to the next audit as --floor.",
 		Example: "  concordat ledger verify ledger --service-cert service_cert.pem\n" +
+			"  concordat ledger verify ledger --service-cert service_cert.pem --report april.html --floor march.html\n" +
 			"  concordat ledger verify ledger --recovery-key member0_enc_privk.pem --recovery-key member1_enc_privk.pem",
 		Args: atLeastOne("the ledger's directories"),
 		RunE: func(c *cobra.Command, args []string) error {
+			if err := a.checkFlagRules(c, verifyRules); err != nil {
+				return err
+			}
 			backup.WarnOfTail(a.App, args)
-			return a.verifyLedger(f, cmdutil.CredentialReader(c), args)
+			return a.verifyLedger(c.Context(), f, cmdutil.CredentialReader(c), args)
 		},
 	}
 	c.Flags().StringVar(&f.serviceCert, "service-cert", "",
@@ -67,6 +80,13 @@ func (a *app) ledgerVerifyCmd() *cobra.Command {
 		"accept a ledger that only nodes of the service signed last, as CCF wrote it before version 6: anybody with such a node's key could have written it")
 	c.Flags().IntVar(&f.maxFindings, "max-findings", 0,
 		"stop listing after so many findings (0: the default)")
+	c.Flags().StringVar(&f.report, "report", "",
+		"run all checks, and write the report to this file: NAME.html, with NAME.json beside it")
+	c.Flags().StringVar(&f.floor, "floor", "",
+		"report of an earlier audit, whose history this ledger must continue")
+	c.Flags().BoolVar(&f.allowUnproven, "allow-unproven", false,
+		"with --report: accept decisions of old releases that cannot be run again")
+	f.policy.AddFlags(c)
 	return c
 }
 
@@ -135,6 +155,9 @@ type auditResult struct {
 	Torn           string           `json:"torn,omitempty"`
 	EndsEarly      string           `json:"ends_early,omitempty"`
 	Uncovered      []uncoveredRange `json:"uncovered,omitempty"`
+	CommittedTo    string           `json:"commit_proven_to,omitempty"`
+	Floor          string           `json:"floor,omitempty"` // if the ledger continues it
+	Report         *reportSummary   `json:"report,omitempty"`
 	// For the text: whether something is wrong, and whether the service is trusted.
 	altered, trusted bool
 }
@@ -179,21 +202,67 @@ var (
 		"Where signatures of its nodes suffice, add --accept-node-signatures; without --service-cert the ledger is checked against itself alone")
 )
 
-func (a *app) verifyLedger(f verifyFlags, keys credential.Reader, dirs []string) error {
+// auditLedger audits a ledger, and prints its progress.
+func (a *app) auditLedger(dirs []string, o audit.Options) (*audit.Report, error) {
+	o.Progress = a.auditProgress()
+	r, err := audit.Verify(dirs, o)
+	if errors.Is(err, audit.ErrNoLedger) {
+		return nil, fmt.Errorf("%w in %s: name the folder with the files ledger_…", err,
+			strings.Join(dirs, ", "))
+	}
+	return r, err
+}
+
+// walkSigned visits the entries that a good audit found signed; anybody can append others. It
+// audits the bytes that it visits again, since the files may have been exchanged meanwhile.
+func (a *app) walkSigned(dirs []string, o audit.Options, r *audit.Report,
+	visit func(*ledger.Entry) error) (visitErr error) {
+	var visited ledger.Seqno
+	again, err := a.auditLedger(dirs, audit.Options{
+		ServiceCert: o.ServiceCert, NodeSignatures: o.NodeSignatures,
+		CommittedOnly: o.CommittedOnly,
+		Floor:         &audit.Floor{LastSigned: r.LastSigned, Root: r.SignedRoot},
+		Seen: func(s audit.Seen) {
+			switch {
+			case visitErr != nil || s.Seqno > r.LastSigned.Seqno:
+			case s.Entry == nil || s.Seqno != visited+1:
+				visitErr = errLedgerChanged
+			default:
+				visited, visitErr = s.Seqno, visit(s.Entry)
+			}
+		},
+	})
+	if err == nil && !again.OK() {
+		return errLedgerChanged
+	}
+	return errors.Join(err, visitErr)
+}
+
+func (a *app) verifyLedger(ctx context.Context, f verifyFlags, keys credential.Reader,
+	dirs []string) error {
 	o, err := f.auditOptions(keys)
 	if err != nil {
 		return err
 	}
-	o.Progress = a.auditProgress()
-	r, err := audit.Verify(dirs, o)
-	if errors.Is(err, audit.ErrNoLedger) {
-		return fmt.Errorf("%w in %s: name the folder with the files ledger_…", err,
-			strings.Join(dirs, ", "))
+	if o.Floor, err = f.prepareReport(); err != nil {
+		return err
 	}
+	r, err := a.auditLedger(dirs, o)
 	if err != nil {
 		return err
 	}
+	if !o.AtLeast.IsZero() && o.AtLeast.Seqno < r.First.Seqno {
+		a.Warn("--at-least names a transaction before these files, so its view is not checked")
+	}
 	out := newAuditResult(r, o.ServiceCert != nil)
+	if o.Floor != nil && r.OK() {
+		out.Floor = o.Floor.LastSigned.String()
+	}
+	if f.report != "" {
+		if out.Report, err = a.writeReport(ctx, &f, dirs, o, r); err != nil {
+			return err
+		}
+	}
 	if err := a.print(out, func(w io.Writer) { out.writeText(w) }); err != nil {
 		return err
 	}
@@ -202,6 +271,8 @@ func (a *app) verifyLedger(f verifyFlags, keys credential.Reader, dirs []string)
 		return refused(errLedgerInvalid)
 	case !out.Valid:
 		return refused(errLedgerUnproven)
+	case out.Report != nil && !out.Report.Passed:
+		return refused(fmt.Errorf("the audit failed: see %s", out.Report.Page))
 	}
 	return nil
 }
@@ -237,7 +308,7 @@ func newAuditResult(r *audit.Report, trusted bool) *auditResult {
 		Root:          r.SignedRoot.Hex(),
 		ServiceStatus: r.Service.Status, Services: r.Services, Opened: r.Opened,
 		Private: r.PrivateEntries, Requests: r.Requests, Receipts: r.Receipts,
-		Fingerprint: r.Service.KeyID, Platforms: r.Platforms,
+		Fingerprint: r.Service.KeyID, Platforms: r.Platforms, CommittedTo: formatTxID(r.Committed),
 	}
 	out.SignedBy, out.Parts, out.altered, out.trusted = r.SignedBy.String(), []auditPart{},
 		r.Altered(), trusted
@@ -248,7 +319,11 @@ func newAuditResult(r *audit.Report, trusted bool) *auditResult {
 	}
 	out.Findings, out.Verdicts = listFindings(r), []rangeVerdict{}
 	for _, s := range r.Stretches() {
-		out.Verdicts = append(out.Verdicts, rangeVerdict{s.First, s.Last, s.Verdict.String()})
+		word := s.Verdict.String()
+		if s.Verdict == audit.Proven && !trusted {
+			word = consistent
+		}
+		out.Verdicts = append(out.Verdicts, rangeVerdict{s.First, s.Last, word})
 	}
 	if s := r.Unsigned; s != nil {
 		out.Unsigned = fmt.Sprintf("%s to %s, in %s from offset %d", s.First,
@@ -259,13 +334,24 @@ func newAuditResult(r *audit.Report, trusted bool) *auditResult {
 			escape.Plural(t.Bytes, "byte", "bytes"), t.File, t.Offset)
 	}
 	if e := r.EndsEarly; e != nil {
-		out.EndsEarly =
-			fmt.Sprintf("%s was left out because of its name, and seems to continue from %d: rename it to %s, and verify again", e.File, e.First, e.Proper)
+		out.EndsEarly = describeEarlyEnd(e)
 	}
 	for _, u := range r.Uncovered {
 		out.Uncovered = append(out.Uncovered, uncoveredRange{u.File, u.Offset, u.Length, u.What})
 	}
 	return out
+}
+
+func describeEarlyEnd(e *audit.Omitted) string {
+	return fmt.Sprintf("%s was left out because of its name, and seems to continue from %d: rename it to %s, and verify again", e.File, e.First, e.Proper)
+}
+
+// describeCommit takes the last transaction whose commit is proven, or "".
+func describeCommit(id string) string {
+	if id == "" {
+		return "commit not proven: give --receipt the receipt of a recent transaction"
+	}
+	return "committed up to " + id + ", as a receipt proves"
 }
 
 // listFindings lists causes, each before what follows from it.
@@ -329,6 +415,9 @@ func (r *auditResult) writeVerdicts(w io.Writer) {
 		if v.Last != v.First {
 			text += fmt.Sprintf(" to %d", v.Last)
 		}
+		if v.Verdict == audit.Proven.String() {
+			v.Verdict = "signed"
+		}
 		list = append(list, text+" "+v.Verdict)
 	}
 	if more := len(r.Verdicts) - maxVerdictRanges; more > 0 {
@@ -368,6 +457,12 @@ func (r *auditResult) writeText(w io.Writer) {
 	if r.Receipts > 0 {
 		fmt.Fprintf(w, "  receipts that are of this ledger: %d\n", r.Receipts)
 	}
+	if r.Valid && r.trusted {
+		fmt.Fprintf(w, "  %s\n", describeCommit(r.CommittedTo))
+	}
+	if r.Floor != "" {
+		fmt.Fprintf(w, "  continues the earlier audit, which ended at %s\n", r.Floor)
+	}
 	if r.Unsigned != "" {
 		fmt.Fprintf(w, "  not signed yet: %s\n", r.Unsigned)
 	}
@@ -378,6 +473,9 @@ func (r *auditResult) writeText(w io.Writer) {
 		fmt.Fprintf(w,
 			"  not provable without the ledger secret or a later signature: %s at offset %d of %s (%s)\n",
 			escape.Plural(u.Length, "byte", "bytes"), u.Offset, u.File, u.What)
+	}
+	if r.Report != nil {
+		r.Report.writeText(w)
 	}
 }
 

@@ -153,7 +153,6 @@ func TestUsageErrors(t *testing.T) {
 
 // TestNodesOfRecordedLedgers checks services of CCF without enclaves.
 func TestNodesOfRecordedLedgers(t *testing.T) {
-	dirs := []string{fixture.Dir(t, "ccf-services", "trio_log", "ledger")}
 	for _, allow := range []bool{false, true} {
 		var out, errs bytes.Buffer
 		a := &cmdutil.App{Stdio: cmdutil.Stdio{Out: &out, Err: &errs}, Output: "json"}
@@ -161,8 +160,8 @@ func TestNodesOfRecordedLedgers(t *testing.T) {
 		if allow {
 			p.allow = []string{allowVirtual}
 		}
-		err := VerifyLedgerNodes(a, p, dirs)
-		var nodes []nodeView
+		err := recordedNodes(t).Print(a, p)
+		var nodes []NodeVerdict
 		if json.Unmarshal(out.Bytes(), &nodes) != nil || len(nodes) < 3 {
 			t.Fatalf("%d nodes, %v: %s", len(nodes), err, out.String())
 		}

@@ -109,6 +109,9 @@ func (a app) runCheck(ctx context.Context, f checkFlags) error {
 	if err := f.policy.checkEndorser(c.UVM); err != nil {
 		return cmdutil.Refused(err)
 	}
+	if f.policy.issuer != "" && f.format != "maa" && c.UVM == nil {
+		return cmdutil.Refused(errors.New("--issuer names who must have endorsed the machine, but this evidence has no endorsement: give it with --collateral"))
+	}
 	out := newClaimsView(c)
 	return a.Print(out, func(w io.Writer) {
 		fmt.Fprintln(w, "the evidence verifies:")

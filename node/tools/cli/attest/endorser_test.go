@@ -59,4 +59,7 @@ func TestAnybodyCanEndorseAMachine(t *testing.T) {
 	}
 	runCLI(t, "check", "--format=uvm", "--evidence", filepath.Join(dir, "npm.uvm.cose"), "--issuer",
 		did).Exits(cmdutil.ExitRefused)
+	runCLI(t, "check", "--format=snp", "--evidence", filepath.Join(dir, "npm.bin"), "--collateral",
+		filepath.Join(dir, "npm.pem"), "--issuer", did).Exits(cmdutil.ExitRefused).
+		PrintsStderr("has no endorsement")
 }

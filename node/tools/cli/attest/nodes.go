@@ -6,14 +6,17 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"concordat/governance/certs"
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/audit"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/base/jsondoc"
-	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
 	"concordat/ledger/receipt"
 	"concordat/node/attest"
@@ -30,8 +33,8 @@ type ledgerNode struct {
 	at    time.Time // of the first signature after it; zero if none has a time
 }
 
-// nodeView is the printed result for one ledgerNode.
-type nodeView struct {
+// NodeVerdict is the verdict on the evidence of one node of a ledger.
+type NodeVerdict struct {
 	ID     string            `json:"node_id"`
 	TxID   string            `json:"transaction_id"`
 	Status tables.NodeStatus `json:"status"`
@@ -44,30 +47,33 @@ type nodeView struct {
 // errUnverifiedNodes is printed after the nodes, which have all details.
 var errUnverifiedNodes = errors.New("the evidence of some nodes does not verify")
 
-// VerifyLedgerNodes verifies the evidence of each node that a ledger ever had, again and offline.
-// Collateral expires within weeks. So unless the policy names a time, evidence is verified as of
-// the next signature after it. The time in the node's certificate is no help, because members
-// choose it.
-func VerifyLedgerNodes(base *cmdutil.App, p *Policy, dirs []string) error {
-	nodes, err := readNodes(dirs)
-	if err != nil {
-		return err
-	}
-	list := []nodeView{}
-	bad := 0
-	for id, n := range nodes {
-		s, err := p.verifyLedgerNode(id, n)
+// LedgerNodes collects the nodes that a ledger ever had, by their ids.
+type LedgerNodes map[string]*ledgerNode
+
+// Verify verifies the evidence of each node, again and offline. Collateral expires within weeks. So
+// unless the policy names a time, evidence is verified as of the next signature after it. The time
+// in the node's certificate is no help, because members choose it.
+func (nodes LedgerNodes) Verify(p *Policy) ([]NodeVerdict, error) {
+	list := []NodeVerdict{}
+	for _, id := range slices.Sorted(maps.Keys(nodes)) {
+		s, err := p.verifyLedgerNode(id, nodes[id])
 		if err != nil {
-			return err
-		}
-		if !s.Valid {
-			bad++
+			return nil, err
 		}
 		list = append(list, *s)
 	}
-	slices.SortFunc(list, func(a, b nodeView) int {
+	slices.SortStableFunc(list, func(a, b NodeVerdict) int {
 		return cmp.Compare(nodes[a.ID].first.Seqno, nodes[b.ID].first.Seqno)
 	})
+	return list, nil
+}
+
+// Print prints the verdicts of Verify, and returns an error unless all are good.
+func (nodes LedgerNodes) Print(base *cmdutil.App, p *Policy) error {
+	list, err := nodes.Verify(p)
+	if err != nil {
+		return err
+	}
 	if err := base.Print(list, func(w io.Writer) {
 		for i := range list {
 			list[i].writeText(w)
@@ -75,31 +81,18 @@ func VerifyLedgerNodes(base *cmdutil.App, p *Policy, dirs []string) error {
 	}); err != nil {
 		return err
 	}
-	if bad > 0 {
-		return cmdutil.Refused(fmt.Errorf("%w: %d of %d", errUnverifiedNodes, bad, len(list)))
+	if bad := slices.DeleteFunc(list, func(n NodeVerdict) bool { return n.Valid }); len(bad) > 0 {
+		return cmdutil.Refused(fmt.Errorf("%w: %d of %d", errUnverifiedNodes, len(bad), len(nodes)))
 	}
 	return nil
 }
 
-// readNodes collects the rows of all nodes.
-func readNodes(dirs []string) (map[string]*ledgerNode, error) {
-	d, err := chunk.OpenDir(dirs...)
-	if err != nil {
-		return nil, err
-	}
-	nodes := map[string]*ledgerNode{}
-	err = d.WalkParsed(d.First(), func(e *ledger.Entry, _ chunk.Item) error {
-		return applyEntry(nodes, e)
-	})
-	return nodes, err
-}
-
-// applyEntry reads the rows of an entry and then its certificates. In the first entry of a service
-// the certificates come before the rows.
-func applyEntry(nodes map[string]*ledgerNode, e *ledger.Entry) error {
+// AddEntry reads the rows of the next entry and then its certificates. In the first entry of a
+// service the certificates come before the rows. Nothing of e is kept.
+func (nodes LedgerNodes) AddEntry(e *ledger.Entry) error {
 	for id, value := range publicWrites(e, tables.NodesInfo) {
 		var row tables.NodeInfo
-		if err := jsondoc.Unmarshal(value, &row); err != nil {
+		if err := jsondoc.Unmarshal(slices.Clone(value), &row); err != nil {
 			return fmt.Errorf("entry %s: the row of node %.64s: %w", e.ID(), id, err)
 		}
 		if nodes[id] == nil {
@@ -109,7 +102,7 @@ func applyEntry(nodes map[string]*ledgerNode, e *ledger.Entry) error {
 	}
 	for id, cert := range publicWrites(e, tables.NodesEndorsedCerts) {
 		if n := nodes[id]; n != nil && n.cert == nil {
-			n.cert = cert
+			n.cert = slices.Clone(cert)
 		}
 	}
 	if at, ok := receipt.SignedAt(e.Public.Writes); ok {
@@ -136,7 +129,7 @@ func publicWrites(e *ledger.Entry, name string) iter.Seq2[string, []byte] {
 }
 
 // verifyLedgerNode verifies one node. An error is about the command line.
-func (p *Policy) verifyLedgerNode(id string, n *ledgerNode) (*nodeView, error) {
+func (p *Policy) verifyLedgerNode(id string, n *ledgerNode) (*NodeVerdict, error) {
 	cert, err := keys.ParseCertPEM(n.cert)
 	if err != nil || !n.at.IsZero() {
 		return p.verifyLedgerNodeAt(id, n, cmp.Or(n.at, time.Now()))
@@ -153,12 +146,12 @@ func (p *Policy) verifyLedgerNode(id string, n *ledgerNode) (*nodeView, error) {
 	return s, nil
 }
 
-func (p *Policy) verifyLedgerNodeAt(id string, n *ledgerNode, at time.Time) (*nodeView, error) {
+func (p *Policy) verifyLedgerNodeAt(id string, n *ledgerNode, at time.Time) (*NodeVerdict, error) {
 	at, registry, err := p.verifiersAt(at)
 	if err != nil {
 		return nil, err
 	}
-	s := &nodeView{ID: id, TxID: n.first.String(), Status: n.row.Status, At: at.UTC()}
+	s := &NodeVerdict{ID: id, TxID: n.first.String(), Status: n.row.Status, At: at.UTC()}
 	c, err := verifyRow(registry, id, &n.row)
 	if err != nil {
 		s.Reason = err.Error()
@@ -208,12 +201,44 @@ func verifyRow(registry attest.Registry, id string, row *tables.NodeInfo) (*atte
 	return c, err
 }
 
-func (s *nodeView) writeText(w io.Writer) {
-	fmt.Fprintf(w, "node %s, %s, since %s: ", s.ID, s.Status, s.TxID)
+func (s *NodeVerdict) writeText(w io.Writer) {
+	fmt.Fprintf(w, "node %s, %s, since %s: ", escape.Line(s.ID), escape.Line(string(s.Status)),
+		s.TxID)
 	if !s.Valid {
-		fmt.Fprintf(w, "NOT verified: %s\n", s.Reason)
+		fmt.Fprintf(w, "NOT verified: %s\n", escape.Line(s.Reason))
 		return
 	}
 	fmt.Fprintf(w, "verified as of %s\n", s.At.Format(time.RFC3339))
 	s.Claims.writeText(w)
+}
+
+// Weaknesses returns the reasons why evidence that verifies may not have kept out the operator.
+func (c *claimsView) Weaknesses() (list []string) {
+	if c.Format == attest.FormatVirtual {
+		list = append(list, audit.VirtualWarning)
+	}
+	if c.FirmwareOnly {
+		list = append(list, audit.FirmwareOnlyWarning)
+	}
+	if c.Debug {
+		list = append(list, "the operator can read the memory of code in debug mode")
+	}
+	if m := c.Machine; m != nil && !(&attest.MachineClaims{RTMR: m.RTMR}).Booted() {
+		list = append(list, "the firmware did not measure the kernel")
+	}
+	if c.TCB != nil && len(c.TCB.Flaws) > 0 {
+		list = append(list, "the firmware has known flaws: "+strings.Join(c.TCB.Flaws, ", "))
+	}
+	return list
+}
+
+// Exceptions returns the flags of the policy as they were given.
+func (p *Policy) Exceptions() (flags []string) {
+	if len(p.allow) > 0 {
+		flags = append(flags, "--allow "+strings.Join(p.allow, ","))
+	}
+	if p.at != "" {
+		flags = append(flags, "--at "+p.at)
+	}
+	return flags
 }

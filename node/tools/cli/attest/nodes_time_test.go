@@ -7,6 +7,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
 	"concordat/node/attest/dcap"
 	"concordat/tests/fixture"
@@ -64,13 +65,22 @@ func TestANodeThatNoSignatureFollows(t *testing.T) {
 // TestNodeIsVerifiedAsOfNextSignature: it is the time of the first signature after the node's
 // entry.
 func TestNodeIsVerifiedAsOfNextSignature(t *testing.T) {
-	kept, err := readNodes([]string{fixture.Dir(t, "ccf-services", "trio_log", "ledger")})
-	if err != nil || len(kept) < 3 {
-		t.Fatalf("%d nodes, %v", len(kept), err)
+	kept := recordedNodes(t)
+	if len(kept) < 3 {
+		t.Fatalf("%d nodes", len(kept))
 	}
 	for id, n := range kept {
 		if n.at.IsZero() || time.Since(n.at) < time.Minute {
 			t.Errorf("node %s: %v", id, n.at)
 		}
 	}
+}
+
+func recordedNodes(t *testing.T) LedgerNodes {
+	nodes := LedgerNodes{}
+	d := fixture.Must(chunk.OpenDir(fixture.Dir(t, "ccf-services", "trio_log", "ledger")))(t)
+	fixture.Check(t, d.WalkParsed(1, func(e *ledger.Entry, _ chunk.Item) error {
+		return nodes.AddEntry(e)
+	}))
+	return nodes
 }

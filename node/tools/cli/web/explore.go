@@ -33,7 +33,8 @@ func (a app) exploreCmd() *cobra.Command {
 			"The printed address works once. Press Enter for a new one.\n" +
 			"It takes no keys and shows no private tables: `concordat ledger show --recovery-key` does.\n" +
 			"--export writes a folder for any web server instead: each visitor's browser verifies the ledger by itself.\n" +
-			"Without a ledger it writes only the pages, for visitors who bring one.",
+			"Without a ledger it writes only the pages, for visitors who bring one. With --service-cert it writes nothing\n" +
+			"unless the ledger verifies.",
 		Example: "  concordat explore ledger --service-cert service_cert.pem\n" +
 			"  concordat explore ledger --export site",
 		Args: func(c *cobra.Command, args []string) error {
@@ -41,15 +42,18 @@ func (a app) exploreCmd() *cobra.Command {
 				return cmdutil.Usagef("explore takes no keys, so that private tables never reach a browser: " +
 					"use `concordat ledger show --transaction ID --recovery-key KEY`")
 			}
-			if f.export != "" {
+			if f.export != "" && f.serviceCert == "" {
 				return nil
 			}
 			return cmdutil.AtLeastOne("the ledger's directories")(c, args)
 		},
 		RunE: func(c *cobra.Command, args []string) error {
 			backup.WarnOfTail(a.App, args)
+			if f.nodeSignatures && f.serviceCert == "" {
+				a.Warn("--accept-node-signatures has no effect without --service-cert")
+			}
 			if f.export != "" {
-				return a.runExport(&f, args)
+				return a.runExport(c.Context(), &f, cmdutil.CredentialReader(c), args)
 			}
 			return a.runExplore(c.Context(), &f, cmdutil.CredentialReader(c), args)
 		},
@@ -67,7 +71,20 @@ func (a app) exploreCmd() *cobra.Command {
 }
 
 // runExport publishes public tables in the clear and private ones as they are, encrypted.
-func (a app) runExport(f *exploreFlags, dirs []string) error {
+func (a app) runExport(ctx context.Context, f *exploreFlags, files credential.Reader,
+	dirs []string) error {
+	if f.port != 0 {
+		a.Warn("--port has no effect with --export")
+	}
+	if f.serviceCert != "" {
+		x, err := f.openLedger(ctx, files, dirs)
+		if err != nil {
+			return err
+		}
+		if o := x.Overview(); o.Verdict != "valid" {
+			return cmdutil.Refused(fmt.Errorf("the ledger is %s: leave out --export to see why, or --service-cert to export it anyway", o.Verdict))
+		}
+	}
 	if err := exportSite(f.export, dirs); err != nil {
 		return err
 	}
@@ -77,19 +94,23 @@ func (a app) runExport(f *exploreFlags, dirs []string) error {
 	})
 }
 
-func (a app) runExplore(ctx context.Context, f *exploreFlags, files credential.Reader,
-	dirs []string) error {
+func (f *exploreFlags) openLedger(ctx context.Context, files credential.Reader,
+	dirs []string) (x *explorer.Explorer, err error) {
 	o := explorer.Options{Ledger: dirs, NodeSignatures: f.nodeSignatures}
-	var err error
 	if f.serviceCert != "" {
 		if o.ServiceCert, err = files.ReadCert(f.serviceCert); err != nil {
-			return err
+			return nil, err
 		}
 	}
+	return explorer.Open(ctx, o)
+}
+
+func (a app) runExplore(ctx context.Context, f *exploreFlags, files credential.Reader,
+	dirs []string) error {
 	a.DetachOutput()
 	ctx, stop := signal.NotifyContext(ctx, cmdutil.StopSignals()...)
 	defer stop()
-	x, err := explorer.Open(ctx, o)
+	x, err := f.openLedger(ctx, files, dirs)
 	if err != nil {
 		return err
 	}
