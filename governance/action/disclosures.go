@@ -89,8 +89,8 @@ func formatTables(v Args) string {
 func describeDisclosure(v Args) string {
 	short := func(name string) string { return escape.Truncate(v.clippedText(name), idDigits) }
 	return fmt.Sprintf("Lets the holder of %s read every key and value that is written to the tables %s, and every key that is removed from them, from %s to just before %s. "+
-		"That includes the rows of all users, whatever the app allows. The reader sees no other table or period. "+
-		"It can fetch until %s, keeps what it has fetched, and can prove each row to others. This replaces any grant named %s.",
+		"That includes the rows of all users, whatever the app allows. This grant opens no other table or period. "+
+		"The reader can fetch until %s, keeps what it has fetched, and can prove each row to others. This replaces any grant named %s.",
 		v.describeCert("reader", false), escape.Truncate(formatTables(v), maxTablesBytes),
 		short("from"), short("to"), short("expires"), short("name"))
 }
