@@ -6,7 +6,7 @@ import (
 	"concordat/tests/manual"
 )
 
-// somethingToAudit makes the page's files: a change of the rules, a payment with its claim, and
+// somethingToAudit makes the page's files: a change of the rules, payments, the claim of one, and
 // a copy of the ledger with one changed byte.
 const somethingToAudit = `
 concordat dev --members 3 --users 2 js-apps/banking > dev.log 2>&1 &
@@ -16,11 +16,17 @@ keys() { echo --member-cert $1_cert.pem --member-key $1_privk.pem; }
 { concordat call /gov/service/constitution; echo "// Agreed at the meeting."; } > rules.js
 ID=$(concordat gov new set_constitution --file rules.js --vote $(keys member0) --output id)
 concordat gov vote $ID $(keys member1)
+FROM=$(date -u +%Y-%m)
 concordat call '/app/accounts/{user0}/main' --as member0 --method PUT
 concordat call '/app/accounts/{user1}/main' --as member0 --method PUT
 concordat call '/app/accounts/{user0}/main/deposits' --as member0 --data '{"amount": 100}'
 TX=$(concordat call /app/transfers/main --as user0 --committed --output id \
   --data '{"id": "rent-1", "to_user": "{user1}", "to_account": "main", "amount": 30}')
+concordat call /app/transfers/main --as user0 \
+  --data '{"id": "fee", "to_user": "{user1}", "to_account": "main", "amount": 12, "reference": "=1+1"}'
+concordat call /app/transfers/main --as user1 --committed \
+  --data '{"id": "back", "to_user": "{user0}", "to_account": "main", "amount": 5, "reference": "a, \"b\""}'
+TO=$(date -u +%Y-%m)
 concordat call /app/receipts/rent-1 --as user1 --header "x-ms-ccf-transaction-id: $TX" --wait > proof.json
 sed 's/.*"claim":"\({[^}]*}\)".*/\1/; s/\\"/"/g' proof.json | tr -d '\n' > claim.txt
 cp -r ../sandbox_0/ledger tampered
@@ -48,6 +54,11 @@ concordat follow ledger --service-cert service_cert.pem --to copy --allow virtua
   --once --uncommitted --feed - --kind governance | grep -o '"the constitution was[^"]*"'
 grep -q $(concordat app digest ../../js-apps/banking) march.html && echo "the report names the app"
 grep -q $(openssl dgst -sha256 -r rules.js | cut -c1-64) march.html && echo "and the rules"
+concordat call /app/audit/transfers --as member0 |
+  jq -r '.transfers | group_by(.from)[] | "\(.[0].from)|\(map(.amount) | add)"' > sums.txt
+sqlite3 audit.db 'select value_from, sum(value_amount) from transfers group by 1 order by 1' |
+  diff - sums.txt && echo "the sums of each payer equal the app's"
+concordat ledger show ../sandbox_0/ledger --table public:ccf.internal.concordat.disclosure_reads --values
 `
 
 func TestAuditManual(t *testing.T) {
@@ -59,5 +70,6 @@ func TestAuditManual(t *testing.T) {
 		"the ledger is valid", "the ledger is NOT valid", "exit code 4", "exit code 4",
 		"DISCREPANCY: it signs root", "exit code 4", `"state":"Accepted"`,
 		"opened with the recovered ledger secrets", "the constitution was changed by 2 of 3 votes",
-		"the report names the app", "and the rules")
+		"the report names the app", "and the rules",
+		"the sums of each payer equal the app's", `"table":"bank.lines"`)
 }

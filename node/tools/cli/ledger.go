@@ -247,7 +247,7 @@ func (a *app) showLedger(f showFlags, files credential.Reader, dirs []string) er
 	return nil
 }
 
-var errUnopened = errors.New("the list may lack rows of a private table, which only members' recovery keys open: see --recovery-key")
+var errUnopened = errors.New("the list may lack rows of a private table, which only members' recovery keys open: see --recovery-key, or ask members for a grant and run `concordat disclosure fetch`")
 
 // showNodes verifies the evidence of the nodes in the signed part of a ledger.
 func (a *app) showNodes(f *showFlags, files credential.Reader, dirs []string) error {
