@@ -79,6 +79,7 @@ type Core struct {
 
 	health healthState
 	lead   leadState
+	pace   leaderPace
 
 	// The round trip to each peer, and as a leader that to the nearest quorum.
 	roundTrips      map[uint64]time.Duration
@@ -187,7 +188,8 @@ func (c *Core) Tick(now time.Duration) {
 	c.tickFlows()
 	c.tickRoundTrips()
 	c.processReady()
-	c.tickHealth(now)
+	step := c.tickHealth(now)
+	c.tickPace(step)
 	c.tickLead()
 	c.Wake(now)
 }

@@ -172,9 +172,14 @@ func (c *Core) standInForShorterLog(m *Message) {
 	}
 }
 
-// endLead records that this node has stopped leading.
+// endLead records that this node has stopped leading. A leader that the others have replaced while
+// its ticks were late counts as one that gave way.
 func (c *Core) endLead() {
-	if part := c.lead.givingWayFor; part != 0 {
+	part := c.lead.givingWayFor
+	if part == 0 && c.health.clock.TickAge() > c.cfg.StallTimeout/2 {
+		part = health.Processor
+	}
+	if part != 0 {
 		c.health.probation.GaveWay(c.health.clock.Now, part, c.cfg.StallTimeout)
 	}
 	c.lead = leadState{}

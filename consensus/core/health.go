@@ -50,6 +50,8 @@ type peerHealth struct {
 	pongLinkAge    time.Duration // as the last response showed it
 	// messages are the peer's messages of raft. Their silence goes by the health clock.
 	messages health.Silence
+	// maxHeartbeatInterval is that of the peer's last notice.
+	maxHeartbeatInterval time.Duration
 	// Fields of a leader: the committed entries that the peer lacks, and what follows from them.
 	lag     health.Backlog
 	finding health.Stall
@@ -92,7 +94,7 @@ func (c *Core) ObserveLink(peer uint64, age time.Duration) {
 func (c *Core) ObserveNotice(peer uint64, n health.Notice) {
 	if p := c.health.peers[peer]; p != nil {
 		p.report = n.Own
-		p.inboundAge = n.LinkAge
+		p.inboundAge, p.maxHeartbeatInterval = n.LinkAge, n.MaxHeartbeatInterval
 		p.notices.Break()
 	}
 	if peer == c.leader {
@@ -103,7 +105,8 @@ func (c *Core) ObserveNotice(peer uint64, n health.Notice) {
 // NoticeFor returns what this node tells a peer. It leaves out the leader's finding about this
 // node, which would otherwise keep itself alive.
 func (c *Core) NoticeFor(peer uint64) health.Notice {
-	n := health.Notice{Own: c.health.own}
+	interval := time.Duration(c.cfg.HeartbeatTick) * health.MaxTickInterval(c.cfg.StallTimeout)
+	n := health.Notice{Own: c.health.own, MaxHeartbeatInterval: interval}
 	if p := c.health.peers[peer]; p != nil {
 		n.Finding, n.LinkAge = p.finding, p.outboundAge
 	}
@@ -171,8 +174,8 @@ func (c *Core) requestAppend(job *Append) {
 	}
 }
 
-// tickHealth judges this node, and as a leader the others.
-func (c *Core) tickHealth(now time.Duration) {
+// tickHealth judges this node, and as a leader the others. It returns the health clock's step.
+func (c *Core) tickHealth(now time.Duration) time.Duration {
 	h, timeout := &c.health, c.cfg.StallTimeout
 	step, tickAge := h.clock.Tick(now, timeout)
 	c.trackPeers()
@@ -190,6 +193,7 @@ func (c *Core) tickHealth(now time.Duration) {
 	h.own.Probation = h.probation.Observe(h.clock.Now, h.own.Stall, timeout) || isAboutToStall
 	c.judgePeers(ages[health.Link] > timeout)
 	c.measureCommits()
+	return step
 }
 
 // trackPeers gives each other voter a peerHealth, and drops those of nodes that have left.

@@ -46,6 +46,7 @@ func (c *Core) Step(m *Message) error {
 		return nil
 	}
 	c.confirmOrigin(m)
+	c.observePace(m)
 	err := c.rawNode.Step(m)
 	c.outbidSuccessor(m)
 	c.standInForShorterLog(m)

@@ -69,6 +69,12 @@ type Clock struct {
 // ticksPerTimeout is that pace. It is less than half of any that a configuration can set.
 const ticksPerTimeout = 12
 
+// MaxTickInterval returns the longest average interval between the ticks of a working process.
+func MaxTickInterval(timeout time.Duration) time.Duration { return timeout / ticksPerTimeout }
+
+// TickAge returns the age of the part Processor, as of the last tick.
+func (c *Clock) TickAge() time.Duration { return c.tickAge }
+
 // Tick advances the clock, and returns the step and the age of the part Processor. One gap of any
 // length is no stall, but two long ones are: a starved process may not get a third tick in time.
 func (c *Clock) Tick(now, timeout time.Duration) (step, tickAge time.Duration) {
@@ -79,7 +85,7 @@ func (c *Clock) Tick(now, timeout time.Duration) (step, tickAge time.Duration) {
 	c.lastTick, c.hasTick = now, true
 	step = min(gap, timeout/4)
 	c.Now += step
-	c.tickAge = min(max(c.tickAge+min(gap, timeout)-timeout/ticksPerTimeout, 0), 2*timeout)
+	c.tickAge = min(max(c.tickAge+min(gap, timeout)-MaxTickInterval(timeout), 0), 2*timeout)
 	return step, c.tickAge
 }
 

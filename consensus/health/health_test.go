@@ -97,8 +97,9 @@ func TestNoticeVector(t *testing.T) {
 	n := Notice{
 		Own:     Report{Stall: Stall{Disk, 7 * time.Second}, Standby: true, Probation: true},
 		Finding: Stall{Replication, 258 * time.Millisecond}, LinkAge: 9 * time.Millisecond,
+		MaxHeartbeatInterval: 416 * time.Millisecond,
 	}
-	fixture.Equal(t, hex.EncodeToString(n.Marshal()), "0302581b0000070201000009000000")
+	fixture.Equal(t, hex.EncodeToString(n.Marshal()), "0302581b0000070201000009000000a0010000")
 	got, ok := ParseNotice(append(n.Marshal(), "of a newer release"...))
 	fixture.Equal(t, got, n)
 	fixture.Equal(t, ok, true)

@@ -15,15 +15,18 @@ type Notice struct {
 	Finding Stall
 	// LinkAge is the time for which the receiver has got none of the sender's bytes.
 	LinkAge time.Duration
+	// MaxHeartbeatInterval is the longest average interval between the sender's heartbeats while it
+	// leads and has the processor. Each operator configures the timeouts of its own node.
+	MaxHeartbeatInterval time.Duration
 }
 
-// An encoded notice has a byte of flags, two stalls, and the age of the link. A stall is its part
-// and its age. An age is milliseconds, as u32 little endian. Newer releases may add flags, parts
-// and bytes.
+// An encoded notice has a byte of flags, two stalls, the age of the link, and the interval of
+// heartbeats. A stall is its part and its age. Ages and the interval are milliseconds, as u32
+// little endian. Newer releases may add flags, parts and bytes.
 const (
 	ageSize    = 4
 	stallSize  = 1 + ageSize
-	noticeSize = 1 + 2*stallSize + ageSize
+	noticeSize = 1 + 2*stallSize + 2*ageSize
 
 	flagStandby   = 1
 	flagProbation = 2
@@ -41,7 +44,7 @@ func (n Notice) Marshal() []byte {
 	for _, s := range []Stall{n.Own.Stall, n.Finding} {
 		b = appendAge(append(b, byte(s.Part)), s.Age)
 	}
-	return appendAge(b, n.LinkAge)
+	return appendAge(appendAge(b, n.LinkAge), n.MaxHeartbeatInterval)
 }
 
 func appendAge(b []byte, age time.Duration) []byte {
@@ -58,6 +61,7 @@ func ParseNotice(b []byte) (n Notice, ok bool) {
 		Probation: b[0]&flagProbation != 0,
 	}
 	n.Finding, n.LinkAge = parseStall(b[1+stallSize:]), parseAge(b[1+2*stallSize:])
+	n.MaxHeartbeatInterval = parseAge(b[noticeSize-ageSize:])
 	return n, true
 }
 
