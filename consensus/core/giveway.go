@@ -165,11 +165,16 @@ func (c *Core) standInForShorterLog(m *Message) {
 		c.leader != raft.None || c.mayStand() {
 		return
 	}
-	if cmp.Or(cmp.Compare(m.GetLogTerm(), c.log.lastTerm()),
-		cmp.Compare(m.GetIndex(), c.log.lastIndex())) < 0 {
+	if c.hasLongerLog(m) {
 		c.lead.leaderlessTicks = lastResortAfterElectionTimeouts*c.cfg.ElectionTick + 1
 		_ = c.rawNode.Campaign() // as in Campaign
 	}
+}
+
+// hasLongerLog reports whether this node's log is longer than that in a request for a vote.
+func (c *Core) hasLongerLog(request *Message) bool {
+	return cmp.Or(cmp.Compare(request.GetLogTerm(), c.log.lastTerm()),
+		cmp.Compare(request.GetIndex(), c.log.lastIndex())) < 0
 }
 
 // endLead records that this node has stopped leading. A leader that the others have replaced while

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"bytes"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -14,12 +15,27 @@ import (
 // leaderPace is what a follower knows of the pace of one leader's messages.
 type leaderPace struct {
 	leader, term uint64
-	// lateness grows with the time, and each heartbeat takes the leader's interval off it.
+	// lateness grows with the time, and each sign of work takes the leader's interval off it.
 	lateness time.Duration
 	// silence is the time since the leader's last message.
 	silence time.Duration
 	// carryOver is the lateness at that message, until it is back on raft's timer.
 	carryOver time.Duration
+	// The highest commit index of the leader's messages, and the context of its last heartbeat.
+	commitIndex uint64
+	readContext []byte
+}
+
+// observeWork reports whether a heartbeat or an append shows a tick or a commit of the leader. The
+// others come at the pace of clients: raft sends a heartbeat with a new context for each read.
+func (p *leaderPace) observeWork(m *Message) bool {
+	showsWork := m.GetCommit() > p.commitIndex
+	p.commitIndex = max(p.commitIndex, m.GetCommit())
+	if context := m.GetContext(); m.GetType() == raftpb.MsgHeartbeat {
+		showsWork = showsWork || len(context) == 0 || bytes.Equal(context, p.readContext)
+		p.readContext = append(p.readContext[:0], context...)
+	}
+	return showsWork
 }
 
 // minElectionTimeout returns the time that Config.ElectionTick stands for, or a longer one.
@@ -37,7 +53,7 @@ func (c *Core) leaderHeartbeatInterval() time.Duration {
 // observePace sees each message before raft does.
 func (c *Core) observePace(m *Message) {
 	p := &c.pace
-	switch t := m.GetType(); t {
+	switch m.GetType() {
 	case raftpb.MsgHeartbeat, raftpb.MsgApp:
 		if m.GetTerm() < p.term {
 			return
@@ -45,15 +61,24 @@ func (c *Core) observePace(m *Message) {
 		if m.GetTerm() > p.term {
 			*p = leaderPace{leader: m.GetFrom(), term: m.GetTerm()}
 		}
-		if t == raftpb.MsgHeartbeat || len(m.GetEntries()) > 0 {
+		if p.observeWork(m) {
 			p.lateness = max(p.lateness-c.leaderHeartbeatInterval(), 0)
 		}
 		p.silence, p.carryOver = 0, p.lateness
 	case raftpb.MsgPreVote, raftpb.MsgVote:
-		// Raft ignores candidates while it has heard from a leader lately.
 		if c.leader == p.leader && m.GetTerm() > p.term && p.lateness >= c.minElectionTimeout() {
-			_ = c.rawNode.ForgetLeader() // a follower does not refuse this
+			c.abandonLateLeader(m)
 		}
+	}
+}
+
+// abandonLateLeader lets raft answer a candidate, which it ignores while it has heard from a leader
+// lately. If the candidate cannot get this node's vote, this node stands itself.
+func (c *Core) abandonLateLeader(request *Message) {
+	if c.hasLongerLog(request) && c.canReplaceLeader() {
+		_ = c.rawNode.Campaign() // as in Campaign
+	} else {
+		_ = c.rawNode.ForgetLeader() // a follower does not refuse this
 	}
 }
 

@@ -34,13 +34,17 @@ func (n *network) trickle(ticks, interval, burst int) {
 				c.ObserveNotice(other, n.nodes[other].core.NoticeFor(id))
 			}
 			for j := 0; j < burst && i%interval == 0; j++ {
-				fixture.Check(n.t, c.Step(&Message{
-					Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(1)), To: &id,
-					Term: new(uint64(firstView)),
-				}))
+				n.sendHeartbeat(id, nil)
 			}
 		}
 	}
+}
+
+func (n *network) sendHeartbeat(to uint64, context []byte) {
+	fixture.Check(n.t, n.nodes[to].core.Step(&Message{
+		Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(1)), To: &to,
+		Term: new(uint64(firstView)), Context: context,
+	}))
 }
 
 func (n *network) expectBackupsFollow(leaders ...uint64) {
@@ -59,6 +63,38 @@ func TestATrickleOfHeartbeatsKeepsNoPrimary(t *testing.T) {
 			n.expectBackupsFollow(2, 3)
 		})
 	}
+}
+
+func TestHeartbeatsOfReadsKeepNoPrimary(t *testing.T) {
+	n := nodesWithDefaultTimeouts(t, 1)
+	for second := range byte(15) {
+		n.trickle(10, 1, 0)
+		for read := range byte(10) {
+			n.sendHeartbeat(2+uint64(read%2), []byte{second, read})
+		}
+	}
+	n.expectBackupsFollow(2, 3)
+}
+
+// Raft repeats the context of the newest read in the heartbeat of a tick.
+func TestAPrimaryThatAlwaysHasAReadPendingIsNotLate(t *testing.T) {
+	n := nodesWithDefaultTimeouts(t, 1)
+	for range stallTicks {
+		n.nodes[1].core.ReadIndex(func(uint64, bool) {})
+		n.pass(1)
+	}
+	fixture.Equal(t, n.nodes[2].core.pace.lateness, 0)
+}
+
+func TestABackupWithALongerLogReplacesALatePrimaryAtOnce(t *testing.T) {
+	n := nodesWithDefaultTimeouts(t, 1)
+	n.cut[[2]uint64{1, 2}] = true
+	n.writeAndDeliver(1, 1)
+	n.partitionNode(1)
+	n.nodes[3].core.pace.lateness = StallTimeout
+	n.nodes[2].core.Campaign()
+	n.run()
+	n.expectBackupsFollow(3)
 }
 
 // A link that loses packets delivers all heartbeats, but many at a time.
