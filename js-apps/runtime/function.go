@@ -39,12 +39,12 @@ func engineCall(_ *libc.TLS, ctx uintptr, this lib.TJSValue, argc int32, argv ui
 	if outer > maxUncheckedCopies && !i.mayHoldCopies() {
 		return lib.TJSValue(i.ThrowOutOfMemory())
 	}
-	result := funcs[magic](i, Value(this), args)
+	result := i.permittedFunc(magic)(i, Value(this), args)
 	i.copiedBytes = outer
 	return lib.TJSValue(result)
 }
 
-// NewFunction makes a function object.
+// NewFunction makes a function object, and so permits the isolate to call the function.
 func (i *Isolate) NewFunction(id FuncID, name Name, length int) Value {
 	return i.newFunction(id, name.String(), length, lib.EJS_CFUNC_generic_magic)
 }
@@ -56,6 +56,7 @@ func (i *Isolate) NewConstructor(id FuncID, name Name, length int) Value {
 }
 
 func (i *Isolate) newFunction(id FuncID, name string, length int, kind int32) Value {
+	i.permitFunc(id)
 	v := Exception
 	i.withCString([]byte(name), func(addr uintptr) {
 		v = Value(lib.XJS_NewCFunction2(i.tls, i.ctx, callPointer, addr,

@@ -64,6 +64,7 @@ type Isolate struct {
 	heapAtStart uint64
 	// copiedBytes are those of the texts and buffers that the host functions in progress have read.
 	copiedBytes uint64
+	permitted   permittedFuncs
 
 	run struct {
 		ctx      context.Context
