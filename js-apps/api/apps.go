@@ -285,6 +285,7 @@ func (it *interpreter) loadModule(name string, o Options) (m runtime.Value, errT
 		return m, "Failed to compile module '" + name + "': " +
 			it.describeException(i.Exception()).Reason
 	}
+	it.ranScript = true
 	result := i.Evaluate(m)
 	defer i.Free(result)
 	if result.IsException() {

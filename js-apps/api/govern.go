@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"concordat/js-apps/api/internal/codecache"
 	"concordat/js-apps/runtime"
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
@@ -237,9 +238,11 @@ func compileAll(caller *runtime.Isolate, c *callState) error {
 }
 
 // compileSet has the modules of an application that is compiled as a check. Each module is compiled
-// once, however many import it, and not at all if this process has compiled it before.
+// once, however many import it, and not at all if this process has compiled these sources before.
 type compileSet struct {
 	sources, compiled map[string][]byte
+	origin            *codecache.Origin
+	shared            *codecache.Reader
 }
 
 // moduleSource implements runtime.Source.
@@ -250,13 +253,9 @@ func (c compileSet) moduleSource(name string) ([]byte, bool) {
 
 // Get implements runtime.Bytecode.
 func (c compileSet) Get(name string) ([]byte, bool) {
-	source, ok := c.sources[name]
-	if !ok {
-		return nil, false
-	}
 	code, ok := c.compiled[name]
 	if !ok {
-		if code, ok = compiledModules.Get(name, source); ok {
+		if code, ok = c.shared.Get(name); ok {
 			c.compiled[name] = code
 		}
 	}
@@ -266,13 +265,17 @@ func (c compileSet) Get(name string) ([]byte, bool) {
 // Put implements runtime.Bytecode.
 func (c compileSet) Put(name string, code []byte) {
 	c.compiled[name] = code
-	compiledModules.Put(name, c.sources[name], code)
+	compiledModules.Put(c.origin, name, code)
 }
 
-// compileModules compiles modules by their stored names, in this order.
+// compileModules compiles modules by their stored names, in this order. The isolate must have run
+// no script.
 func compileModules(i *runtime.Isolate, names []string,
 	sources map[string][]byte) (map[string][]byte, error) {
-	c := compileSet{sources, map[string][]byte{}}
+	c := compileSet{
+		sources: sources, compiled: map[string][]byte{}, origin: codecache.NewOrigin(sources),
+	}
+	c.shared = compiledModules.NewReader(c.moduleSource)
 	i.SetModules(c.moduleSource, c)
 	for _, name := range names {
 		if i.TimeLeft() == 0 {

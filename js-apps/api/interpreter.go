@@ -45,6 +45,8 @@ type interpreter struct {
 	// globalsOnly means that the baseline has the globals and no module. A reused interpreter has
 	// no baseline.
 	globalsOnly, reused bool
+	// ranScript means that code of the application has run. A reset does not clear it.
+	ranScript bool
 	// code is shared by the interpreters of one application.
 	code *codeCache
 	// loader has the source of the present call's modules.

@@ -12,8 +12,8 @@ import (
 // maxCompiledBytes bounds the cached compiled modules of all applications.
 const maxCompiledBytes = 64 << 20
 
-// compiledModules has the modules that this process compiled, by their content. So modules that
-// governance compiled as a check, and those unchanged in a new version, are not compiled again.
+// compiledModules has the modules that this process compiled as a check, so that interpreters need
+// not compile them again. Only compileModules adds to it.
 var compiledModules = codecache.New(maxCompiledBytes)
 
 // moduleLoader has the code of a generation, and the sources while one call loads modules. Each
@@ -22,6 +22,7 @@ type moduleLoader struct {
 	*codeCache
 	modules runtime.Source
 	sources map[string][]byte // made at the first read: few calls load anything
+	shared  *codecache.Reader // of compiledModules, made at the first use
 }
 
 // setModules sets the source of a call's modules.
@@ -50,31 +51,67 @@ func (l *moduleLoader) readSource(name string) ([]byte, bool) {
 	return source, ok
 }
 
-// Get returns the bytecode of a module, perhaps compiled for another application.
+// Get returns the bytecode of a module, perhaps from the check of the application.
 func (l *moduleLoader) Get(name string) ([]byte, bool) {
 	if code, ok := l.codeCache.Get(name); ok {
 		return code, true
 	}
-	source, ok := l.readSource(name)
-	if !ok {
-		return nil, false
+	if l.shared == nil {
+		l.shared = compiledModules.NewReader(l.readSource)
 	}
-	code, ok := compiledModules.Get(name, source)
+	code, ok := l.shared.Get(name)
 	if ok {
 		l.codeCache.Put(name, code)
 	}
 	return code, ok
 }
 
-// Put caches the bytecode of a module, for other applications too.
-func (l *moduleLoader) Put(name string, code []byte) {
-	l.codeCache.Put(name, code)
-	if source, ok := l.readSource(name); ok {
-		compiledModules.Put(name, source, code)
+// findCode returns the bytecode of a module. Without it the interpreter compiles the module itself.
+func (it *interpreter) findCode(name string) ([]byte, bool) {
+	if code, ok := it.loader.Get(name); ok || !it.ranScript {
+		return code, ok
+	}
+	if _, ok := it.loader.readSource(name); ok {
+		it.compileInNewIsolate(name)
+	}
+	return it.code.Get(name)
+}
+
+// shareCode gives the other interpreters of the application what this one has compiled, unless a
+// script could have damaged it.
+func (it *interpreter) shareCode(name string, code []byte) {
+	if !it.ranScript {
+		it.code.Put(name, code)
 	}
 }
 
-// codeCache has compiled modules. This process compiled all of them.
+// compileInNewIsolate adds a module and its imports to the application's code, within the time and
+// the memory budget of the call. If that fails, the interpreter's own attempt reports why.
+func (it *interpreter) compileInNewIsolate(name string) {
+	i, err := runtime.New()
+	if err != nil {
+		return
+	}
+	defer i.Close()
+	var charged int64
+	defer func() { it.iso.ChargeHost(-charged) }()
+	if !i.SetMeter(func(bytes int64) bool {
+		more := bytes - charged
+		charged = bytes
+		return it.iso.ChargeHost(more)
+	}) {
+		return
+	}
+	limits := DefaultLimits.toRuntime()
+	limits.Time = it.iso.TimeLeft()
+	i.SetModules(it.loader.readSource, &it.loader)
+	_ = i.Run(it.call.ctx, limits, func() error {
+		i.LoadModule(name)
+		return nil
+	})
+}
+
+// codeCache has the modules of one application, compiled by isolates that had run no script.
 type codeCache struct {
 	mu struct {
 		sync.Mutex

@@ -16,7 +16,7 @@ type yieldingLoader struct{ it *interpreter }
 
 // Get implements runtime.Bytecode. Each load of a module begins with it.
 func (y yieldingLoader) Get(name string) ([]byte, bool) {
-	code, ok := y.it.loader.Get(name)
+	code, ok := y.it.findCode(name)
 	// Bytecode has its names as text. That spares most modules the read of their source.
 	if !ok || bytes.Contains(code, []byte("concordat")) {
 		if source, _ := y.it.loader.readSource(name); assignsConcordat(source) ||
@@ -28,7 +28,7 @@ func (y yieldingLoader) Get(name string) ([]byte, bool) {
 }
 
 // Put implements runtime.Bytecode.
-func (y yieldingLoader) Put(name string, code []byte) { y.it.loader.Put(name, code) }
+func (y yieldingLoader) Put(name string, code []byte) { y.it.shareCode(name, code) }
 
 // assignsConcordat reports whether a text has an assignment to globalThis.concordat.
 func assignsConcordat(source []byte) bool {
