@@ -17,7 +17,7 @@ func withAccount(i *runtime.Isolate, caller runtime.Value, account string) runti
 	accessor := i.Retained(accountAccessorIndex)
 	return completeOrFree(i, caller,
 		i.Define(caller, nameStoredAccount, i.String(account), runtime.Configurable) &&
-			i.DefineAccessor(caller, nameAccount, runtime.Dup(accessor), runtime.Dup(accessor),
+			i.DefineAccessor(caller, nameAccount, i.Dup(accessor), i.Dup(accessor),
 				runtime.Configurable))
 }
 
@@ -27,7 +27,7 @@ func accessAccount(i *runtime.Isolate, this runtime.Value, args []runtime.Value)
 		return i.Get(this, nameStoredAccount)
 	}
 	i.Delete(this, nameAccount) // a new property comes after all others
-	if !i.Define(this, nameAccount, runtime.Dup(args[0]), runtime.Plain|runtime.OrThrow) {
+	if !i.Define(this, nameAccount, i.Dup(args[0]), runtime.Plain|runtime.OrThrow) {
 		return runtime.Exception
 	}
 	return runtime.Undefined

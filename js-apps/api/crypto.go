@@ -467,7 +467,7 @@ func snpReport(i *runtime.Isolate, report []byte) runtime.Value {
 			object.set(f.name, runtime.Int64(int64(littleEndianUint(b))))
 		case snpPlatform:
 			v := snpBits(i, littleEndianUint(b), snpPlatformBits)
-			object.set(namePlatformInfoMisspelt, runtime.Dup(v))
+			object.set(namePlatformInfoMisspelt, i.Dup(v))
 			object.set(namePlatformInfo, v)
 		case snpPolicy:
 			object.set(f.name, snpBits(i, littleEndianUint(b), snpPolicyBits))

@@ -96,12 +96,12 @@ func installUTCDate(i *runtime.Isolate, global runtime.Value) bool {
 		ok = ok && i.Define(proto, f.name, i.NewFunction(f.id, f.name, f.args), hidden)
 	}
 	wrapped := i.NewConstructor(utcDateFunction, nameDate, 7)
-	ok = ok && i.Define(wrapped, nameProto, runtime.Dup(proto), 0)
+	ok = ok && i.Define(wrapped, nameProto, i.Dup(proto), 0)
 	for _, f := range utcDateStatics {
 		ok = ok && i.Define(wrapped, f.name, i.NewFunction(f.id, f.name, f.args), hidden)
 	}
 	return ok && i.Define(wrapped, nameUTC, i.Get(original, nameUTC), hidden) &&
-		i.Define(proto, nameCtor, runtime.Dup(wrapped), hidden) &&
+		i.Define(proto, nameCtor, i.Dup(wrapped), hidden) &&
 		i.Define(global, nameDate, wrapped, hidden)
 }
 
@@ -167,7 +167,7 @@ func timeValue(i *runtime.Isolate, args []runtime.Value) runtime.Value {
 		noteLocalTime(i)
 		return callEngineDate(i, engineUTC, runtime.Undefined, args...)
 	case i.IsDate(args[0]):
-		return runtime.Dup(args[0])
+		return i.Dup(args[0])
 	}
 	v := i.ToPrimitive(args[0])
 	if !v.IsString() {

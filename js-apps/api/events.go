@@ -70,7 +70,7 @@ func requireJSON(i *runtime.Isolate, v runtime.Value, what string) (text string,
 // exception is pending.
 func parseKeep(i *runtime.Isolate, options runtime.Value, keep *time.Duration) (ok bool) {
 	const wanted = "The options must be a plain object with the number keepSeconds"
-	if !options.IsPlain(i.Retained(objectProtoIndex)) && !options.IsPlain(runtime.Null) {
+	if !i.IsPlain(options, i.Retained(objectProtoIndex)) && !i.IsPlain(options, runtime.Null) {
 		i.Throw(runtime.TypeError, wanted)
 		return false
 	}

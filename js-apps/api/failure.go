@@ -3,7 +3,6 @@ package api
 import (
 	"strings"
 
-	"concordat/js-apps/runtime"
 	"concordat/ledger/base/escape"
 )
 
@@ -15,7 +14,7 @@ func (it *interpreter) takeException() (d *Details, constructor string) {
 	i := it.iso
 	e := i.Exception()
 	defer i.Free(e)
-	d = it.describeException(runtime.Dup(e))
+	d = it.describeException(i.Dup(e))
 	if !i.IsError(e) {
 		return d, ""
 	}

@@ -100,7 +100,7 @@ func (it *interpreter) installGlobals(gov bool) bool {
 		return false
 	}
 	return i.Set(global, nameConsole, newFunctionObject(i, consoleFunctions)) &&
-		i.Set(global, nameCCF, runtime.Dup(it.ccf)) &&
+		i.Set(global, nameCCF, i.Dup(it.ccf)) &&
 		i.Set(global, nameSNP, newFunctionObject(i, snpFunctions)) &&
 		installEntropy(i, global) && installUTCDate(i, global) &&
 		retainSharedFunctions(i, gov)

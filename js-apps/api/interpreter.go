@@ -45,6 +45,8 @@ type interpreter struct {
 	// globalsOnly means that the baseline has the globals and no module. A reused interpreter has
 	// no baseline.
 	globalsOnly, reused bool
+	// runsBallots means that scripts of different members take turns in the interpreter.
+	runsBallots bool
 	// ranScript means that code of the application has run. A reset does not clear it.
 	ranScript bool
 	// code is shared by the interpreters of one application.
@@ -106,7 +108,7 @@ func newInterpreter(gov bool, features concordatFeatures,
 	it := &interpreter{
 		iso: iso, logMetrics: true, appGlobals: appGlobals, modules: map[string]runtime.Value{},
 	}
-	iso.State = it
+	iso.State, iso.Clock = it, readClock
 	err = iso.Run(context.Background(), DefaultLimits.toRuntime(), func() error {
 		if !it.installGlobals(gov) || !gov && !it.installConcordatGlobal(features) ||
 			features.web && !installWebGlobals(iso) || !it.installAppGlobals() {
@@ -131,7 +133,11 @@ func (it *interpreter) close() {
 
 // reset restores an interpreter's baseline.
 func (it *interpreter) reset() {
-	it.iso.Reset()
+	if it.runsBallots {
+		it.iso.ResetAll()
+	} else {
+		it.iso.Reset()
+	}
 	it.logMetrics, it.impure, it.loadInterrupted = true, false, false
 	if it.globalsOnly {
 		clear(it.modules)

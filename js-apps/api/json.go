@@ -85,8 +85,8 @@ func (t *jsonEncoder) tryAppendSimple(prefix string, v runtime.Value, depth int)
 func (t *jsonEncoder) containerAppender(v runtime.Value) func(runtime.Value, int) bool {
 	i := t.i
 	open := t.appendObject
-	if !v.IsPlain(i.Retained(objectProtoIndex)) {
-		if open = t.appendArray; !v.IsArray(i.Retained(arrayProtoIndex)) {
+	if !i.IsPlain(v, i.Retained(objectProtoIndex)) {
+		if open = t.appendArray; !i.IsArray(v, i.Retained(arrayProtoIndex)) {
 			return nil
 		}
 	}
@@ -179,9 +179,9 @@ func (t *jsonEncoder) appendViaEngine(prefix, name string, v runtime.Value) (wri
 	alone := i.NewObject()
 	defer i.Free(alone)
 	if name == nameUnderProto.String() {
-		ok = i.Set(alone, nameUnderProto, runtime.Dup(v))
+		ok = i.Set(alone, nameUnderProto, i.Dup(v))
 	} else {
-		ok = i.SetText(alone, name, runtime.Dup(v))
+		ok = i.SetText(alone, name, i.Dup(v))
 	}
 	if !ok {
 		return false, false

@@ -399,7 +399,7 @@ func (it *interpreter) buildHandle(h *tableHandle, r tableRights) runtime.Value 
 		allowed := r.read && !m.writes || r.write && m.writes
 		ok = ok && i.Set(obj, m.name, it.methodFunction(k, allowed, r.explanation))
 	}
-	ok = ok && i.DefineGetter(obj, nameSize, runtime.Dup(i.Retained(sizeGetterIndex)), 0)
+	ok = ok && i.DefineGetter(obj, nameSize, i.Dup(i.Retained(sizeGetterIndex)), 0)
 	if !ok {
 		i.Free(obj)
 		return runtime.Exception
@@ -410,7 +410,7 @@ func (it *interpreter) buildHandle(h *tableHandle, r tableRights) runtime.Value 
 func (it *interpreter) methodFunction(k int, allowed bool, why string) runtime.Value {
 	i, m := it.iso, &handleMethods[k]
 	if allowed {
-		return runtime.Dup(i.Retained(firstMethodIndex + k))
+		return i.Dup(i.Retained(firstMethodIndex + k))
 	}
 	if why == readOnlyExplanation {
 		return i.Index(i.Retained(deniedMethodsIndex), k)
@@ -479,7 +479,7 @@ func kvSet(i *runtime.Isolate, c *callState, this runtime.Value, t *openTable,
 		return i.ThrowOutOfMemory()
 	}
 	t.m.Put(key, value)
-	return runtime.Dup(this)
+	return i.Dup(this)
 }
 
 func kvDelete(i *runtime.Isolate, _ *callState, t *openTable, key []byte) runtime.Value {

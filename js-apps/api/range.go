@@ -80,7 +80,7 @@ const rangeOptionNames = "prefix, after, limit and reverse"
 // parseRangeOptions refuses all that it does not know: a misspelt prefix would select the whole
 // table. !ok means that an exception is pending.
 func parseRangeOptions(i *runtime.Isolate, options runtime.Value, r *kv.Range) (ok bool) {
-	if !options.IsPlain(i.Retained(objectProtoIndex)) && !options.IsPlain(runtime.Null) {
+	if !i.IsPlain(options, i.Retained(objectProtoIndex)) && !i.IsPlain(options, runtime.Null) {
 		i.Throw(runtime.TypeError, "The options must be a plain object with "+rangeOptionNames)
 		return false
 	}

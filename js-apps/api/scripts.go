@@ -87,7 +87,8 @@ func (s *Scripts) acquire(sc Script, access Access, memory memoryLimits) (idleSc
 	s.mu.Unlock()
 	it, err := newInterpreter(true, concordatFeatures{}, nil)
 	if err == nil {
-		it.globalsOnly = sc.ArgsDigest != nil
+		it.runsBallots = sc.ArgsDigest != nil
+		it.globalsOnly = it.runsBallots
 	}
 	want.it = it
 	return want, err

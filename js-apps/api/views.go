@@ -157,7 +157,7 @@ func (it *interpreter) installConcordatGlobal(features concordatFeatures) bool {
 	global, concordat := i.Global(), i.NewObject()
 	defer i.Free(global)
 	if !features.index && !features.models {
-		i.Retain(yieldingGlobalIndex, runtime.Dup(concordat))
+		i.Retain(yieldingGlobalIndex, i.Dup(concordat))
 	}
 	return (!features.index || i.Set(concordat, nameIndex, newFunctionObject(i, indexFunctions))) &&
 		(!features.models || i.Set(concordat, nameModels, newFunctionObject(i, modelsFunctions))) &&

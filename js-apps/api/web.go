@@ -105,6 +105,6 @@ func className(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtim
 	return i.ClassName(args[0])
 }
 
-func tracksLength(_ *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
-	return runtime.Bool(args[0].TracksLength())
+func tracksLength(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
+	return runtime.Bool(i.TracksLength(args[0]))
 }

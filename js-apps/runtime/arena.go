@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"concordat/js-apps/runtime/image"
+	"concordat/js-apps/runtime/region"
 )
 
 // Arena sizes.
@@ -42,16 +43,20 @@ var errBaselineExists = errors.New("arena was already sealed")
 
 // arena is the memory of one isolate: a bump allocator with free lists by size class. saveBaseline
 // saves its content, and resetToBaseline restores it.
+//
+// Headers and free lists are in the region, where a damaged engine can forge them. It then gets
+// wrong offsets, and nothing else: what is mapped is listed here.
 type arena struct {
+	region    *region.Region
 	mu        sync.Mutex // held to change chunks or large while scripts run, and by protectAll
-	chunks    []memoryMapping
+	chunks    []region.Span
 	cur       uintptr // next free byte of the last chunk
 	end       uintptr
 	freeLists [numSizeClasses]uintptr
 
-	large     []memoryMapping // by index; base is 0 where free
-	mapped    int             // bytes in chunks and large
-	maxMapped int             // bound on mapped
+	large     []region.Span // by index; At is 0 where free
+	mapped    int           // bytes in chunks and large
+	maxMapped int           // bound on mapped
 
 	baseline *arenaBaseline
 	// mayMap is called before more is mapped; nil for no further bound.
@@ -64,9 +69,13 @@ type arenaBaseline struct {
 	cur    uintptr
 	end    uintptr
 	free   [numSizeClasses]uintptr
-	large  []memoryMapping
+	large  []region.Span
 	image  *image.Image
-	bytes  int // of the image
+	spans  []region.Span // that the image has
+	bytes  int           // of the image
+	moves  int           // of the region, when the image last learnt where it is
+	// imageEnd is where the image ends in the last chunk.
+	imageEnd uintptr
 }
 
 // sizeToClass returns the smallest class whose blocks have n bytes, header included.
@@ -96,7 +105,7 @@ func (a *arena) alloc(n int) uintptr {
 	}
 	class := sizeToClass(n + headerBytes)
 	if p := a.freeLists[class]; p != 0 {
-		a.freeLists[class] = *ptrAt[uintptr](p)
+		a.freeLists[class] = *region.At[uintptr](a.region, p)
 		return p
 	}
 	size := classToSize(class)
@@ -105,7 +114,7 @@ func (a *arena) alloc(n int) uintptr {
 	}
 	p := a.cur + headerBytes
 	a.cur += uintptr(size)
-	*ptrAt[uint64](p - headerBytes) = uint64(class)
+	*region.At[uint64](a.region, p-headerBytes) = uint64(class)
 	return p
 }
 
@@ -122,17 +131,17 @@ func (a *arena) addChunk() bool {
 	a.mu.Lock()
 	a.chunks = append(a.chunks, m)
 	a.mu.Unlock()
-	a.cur, a.end = m.base, m.base+uintptr(n)
+	a.cur, a.end = m.At, m.At+uintptr(n)
 	return true
 }
 
-func (a *arena) mapMore(n int) (memoryMapping, bool) {
+func (a *arena) mapMore(n int) (region.Span, bool) {
 	if a.mapped+n > a.maxMapped || a.mayMap != nil && !a.mayMap(n) {
-		return memoryMapping{}, false
+		return region.Span{}, false
 	}
-	m, err := mapMemory(n)
-	if err != nil {
-		return memoryMapping{}, false
+	m, ok := a.region.Map(n)
+	if !ok {
+		return region.Span{}, false
 	}
 	a.mapped += n
 	return m, true
@@ -150,42 +159,42 @@ func (a *arena) allocLarge(n int) uintptr {
 	defer a.mu.Unlock()
 	i := len(a.large) // few: each is at least largeBytes of a bounded arena
 	for j := range a.large {
-		if a.large[j].base == 0 {
+		if a.large[j].At == 0 {
 			i = j
 			break
 		}
 	}
 	if i == len(a.large) {
-		a.large = append(a.large, memoryMapping{})
+		a.large = append(a.large, region.Span{})
 	}
 	a.large[i] = m
-	*ptrAt[uint64](m.base) = largeFlag | uint64(len(m.mem)/pageSize)<<largeIndexBits | uint64(i)
-	return m.base + headerBytes
+	*region.At[uint64](a.region, m.At) = largeFlag | uint64(m.Size/pageSize)<<largeIndexBits | uint64(i)
+	return m.At + headerBytes
 }
 
 // dealloc frees a block.
 func (a *arena) dealloc(p uintptr) {
-	h := *ptrAt[uint64](p - headerBytes)
+	h := *region.At[uint64](a.region, p-headerBytes)
 	if h&largeFlag == 0 {
-		*ptrAt[uintptr](p) = a.freeLists[h]
+		*region.At[uintptr](a.region, p) = a.freeLists[h]
 		a.freeLists[h] = p
 		return
 	}
 	i := int(h & largeIndexMask)
 	if a.baseline != nil && i < len(a.baseline.large) &&
-		a.baseline.large[i].base == a.large[i].base {
+		a.baseline.large[i].At == a.large[i].At {
 		return // part of the baseline, which a reset restores
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.mapped -= len(a.large[i].mem)
-	a.large[i].unmap()
-	a.large[i] = memoryMapping{}
+	a.mapped -= a.large[i].Size
+	a.region.Unmap(a.large[i])
+	a.large[i] = region.Span{}
 }
 
 // blockSize returns the real number of bytes of a block.
-func blockSize(p uintptr) int {
-	h := *ptrAt[uint64](p - headerBytes)
+func (a *arena) blockSize(p uintptr) int {
+	h := *region.At[uint64](a.region, p-headerBytes)
 	if h&largeFlag == 0 {
 		return classToSize(int(h)) - headerBytes
 	}
@@ -199,24 +208,33 @@ func (a *arena) saveBaseline() error {
 	}
 	s := &arenaBaseline{
 		chunks: len(a.chunks), cur: a.cur, end: a.end, free: a.freeLists,
-		large: slices.Clone(a.large),
+		large: slices.Clone(a.large), spans: slices.Concat(a.chunks, a.large), moves: a.region.Moves(),
 	}
-	var memory [][]byte
-	for _, c := range a.chunks {
-		memory = append(memory, c.mem)
+	last := &s.spans[len(a.chunks)-1]
+	last.Size = roundUp(int(a.cur-last.At), pageSize)
+	s.imageEnd = last.End()
+	for _, span := range s.spans {
+		s.bytes += span.Size
 	}
-	if last := len(memory) - 1; last >= 0 {
-		memory[last] = memory[last][:roundUp(int(a.cur-a.chunks[last].base), pageSize)]
-	}
-	for _, l := range a.large {
-		memory = append(memory, l.mem)
-	}
-	for _, part := range memory {
-		s.bytes += len(part)
-	}
-	s.image = image.Save(memory)
+	s.image = image.Save(a.pagesOf(s.spans))
 	a.baseline = s
 	return nil
+}
+
+func (a *arena) pagesOf(spans []region.Span) (memory [][]byte) {
+	for _, span := range spans {
+		if span.Size > 0 {
+			memory = append(memory, a.region.Pages(span))
+		}
+	}
+	return memory
+}
+
+// wipeAfterImage wipes the baseline's last chunk from the end of the image up to end.
+func (a *arena) wipeAfterImage(end uintptr) {
+	if from := a.baseline.imageEnd; end > from {
+		clear(a.region.Bytes(from, int(end-from)))
+	}
 }
 
 // dropBaseline drops the saved content.
@@ -227,24 +245,33 @@ func (a *arena) dropBaseline() {
 	}
 }
 
-// resetToBaseline restores the baseline, and unmaps everything mapped since.
+// resetToBaseline restores the baseline, and wipes or unmaps everything that was used since.
 func (a *arena) resetToBaseline() {
 	s := a.baseline
+	if len(a.chunks) > s.chunks {
+		a.cur = s.end
+	}
+	a.wipeAfterImage(a.cur)
 	for i := s.chunks; i < len(a.chunks); i++ {
-		a.mapped -= len(a.chunks[i].mem)
-		a.chunks[i].unmap()
+		a.mapped -= a.chunks[i].Size
+		a.region.Unmap(a.chunks[i])
 	}
 	a.chunks = a.chunks[:s.chunks]
 	for i := range a.large {
-		if i < len(s.large) && s.large[i].base != 0 {
+		if i < len(s.large) && s.large[i].At != 0 {
 			continue
 		}
-		a.mapped -= len(a.large[i].mem)
-		a.large[i].unmap()
-		a.large[i] = memoryMapping{}
+		a.mapped -= a.large[i].Size
+		a.region.Unmap(a.large[i])
+		a.large[i] = region.Span{}
 	}
 	a.large = append(a.large[:0], s.large...)
 	a.cur, a.end, a.freeLists = s.cur, s.end, s.free
+	a.region.Reset()
+	if moves := a.region.Moves(); moves != s.moves {
+		s.moves = moves
+		s.image.Relocate(a.pagesOf(s.spans))
+	}
 	s.image.Restore()
 }
 
@@ -254,21 +281,20 @@ func (a *arena) protectAll() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, c := range a.chunks {
-		c.denyAccess()
+		a.region.Revoke(c)
 	}
 	for _, l := range a.large {
-		l.denyAccess()
+		a.region.Revoke(l)
 	}
 }
 
 // unmapAll unmaps everything.
 func (a *arena) unmapAll() {
-	a.dropBaseline()
 	for _, c := range a.chunks {
-		c.unmap()
+		a.region.Unmap(c)
 	}
 	for _, l := range a.large {
-		l.unmap()
+		a.region.Unmap(l)
 	}
 	*a = arena{}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"concordat/js-apps/runtime/region"
 	"concordat/tests/fixture"
 )
 
@@ -24,15 +25,22 @@ func TestSizeClassesFitRequestedSizes(t *testing.T) {
 	}
 }
 
+func newTestArena(t *testing.T, maxMapped int) *arena {
+	r := region.New(region.Host{MayMove: func(int) bool { return true }})
+	a := &arena{region: r, maxMapped: maxMapped}
+	t.Cleanup(func() { a.unmapAll(); r.Close() })
+	return a
+}
+
 // block is a block that the arena should have.
 type block struct {
 	p    uintptr
 	fill []byte
 }
 
-func (b block) check(t *testing.T) {
+func (b block) check(t *testing.T, a *arena) {
 	t.Helper()
-	if !bytes.Equal(bytesAt(b.p, len(b.fill)), b.fill) {
+	if !bytes.Equal(a.region.Bytes(b.p, len(b.fill)), b.fill) {
 		t.Fatal("a block lost its content")
 	}
 }
@@ -43,11 +51,11 @@ func allocate(t *testing.T, a *arena, r *rand.Rand, n int) block {
 	if p == 0 {
 		t.Fatal("no memory")
 	}
-	if p%8 != 0 || blockSize(p) < n {
-		t.Fatalf("block at %x of %d bytes for %d", p, blockSize(p), n)
+	if p%8 != 0 || a.blockSize(p) < n {
+		t.Fatalf("block at %x of %d bytes for %d", p, a.blockSize(p), n)
 	}
 	fill := bytes.Repeat([]byte{byte(r.Uint32())}, n)
-	copy(bytesAt(p, n), fill)
+	copy(a.region.Bytes(p, n), fill)
 	return block{p, fill}
 }
 
@@ -55,8 +63,7 @@ func allocate(t *testing.T, a *arena, r *rand.Rand, n int) block {
 // exactly the baseline.
 func TestArenaModel(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	a := &arena{maxMapped: 256 << 20}
-	defer a.unmapAll()
+	a := newTestArena(t, 256<<20)
 	sizes := func() int {
 		return 1 + r.IntN([]int{64, 512, 5000, 70000, 2 * largeBytes}[r.IntN(5)])
 	}
@@ -65,7 +72,7 @@ func TestArenaModel(t *testing.T) {
 		for range n {
 			if len(live) > 0 && r.IntN(5) < 2 {
 				k := r.IntN(len(live))
-				live[k].check(t)
+				live[k].check(t, a)
 				a.dealloc(live[k].p)
 				live[k] = live[len(live)-1]
 				live = live[:len(live)-1]
@@ -83,7 +90,7 @@ func TestArenaModel(t *testing.T) {
 		a.resetToBaseline()
 		live = append(live[:0], baseline...)
 		for _, b := range live {
-			b.check(t)
+			b.check(t, a)
 		}
 		if a.mapped != mapped {
 			t.Fatalf("reset leaves %d bytes mapped, want %d", a.mapped, mapped)
@@ -92,8 +99,7 @@ func TestArenaModel(t *testing.T) {
 }
 
 func TestArenaIsCapped(t *testing.T) {
-	a := &arena{maxMapped: 8 << 20}
-	defer a.unmapAll()
+	a := newTestArena(t, 8<<20)
 	got := 0
 	for a.alloc(10000) != 0 {
 		got += 10000

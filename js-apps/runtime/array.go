@@ -2,7 +2,6 @@ package runtime
 
 import (
 	"slices"
-	"unsafe"
 
 	lib "modernc.org/libquickjs"
 )
@@ -26,13 +25,20 @@ func (i *Isolate) NewArrayOf(values ...Value) Value {
 		i.Free(array)
 		return Exception
 	}
-	copy(unsafe.Slice(ptrAt[Value](elements), len(values)), values)
-	obj := ptrAt[lib.TJSObject](array.ptr())
-	list := &unsafe.Slice(unsafe.SliceData(obj.Fu.Farray[:]), 1)[0] // a member of a C union
-	list.Fu.Fvalues, list.Fu1.Fsize, list.Fcount = elements, uint32(len(values)),
-		uint32(len(values))
-	*ptrAt[Value](obj.Fprop) = Int(int32(len(values))) // the first property is length
+	copy(sliceAt[Value](i, elements, len(values)), values)
+	n := uint32(len(values))
+	*ptrAt[arrayFields](i, array.ptr()+unionOffset) = arrayFields{size: n, values: elements, count: n}
+	// The first property is length.
+	*ptrAt[Value](i, ptrAt[lib.TJSObject](i, array.ptr()).Fprop) = Int(int32(n))
 	return array
 }
 
-const valueBytes = lib.Tsize_t(unsafe.Sizeof(Value{}))
+// arrayFields is what an array has in the union of its object.
+type arrayFields struct {
+	size   uint32
+	values uintptr
+	count  uint32
+}
+
+// valueBytes is the size of a Value.
+const valueBytes = 16

@@ -3,9 +3,15 @@ package runtime
 import (
 	"modernc.org/libc"
 	lib "modernc.org/libquickjs"
+
+	"concordat/js-apps/runtime/region"
 )
 
-var freeBufferPointer = funcPointer(engineFreeBuffer)
+var (
+	freeBufferPointer  = region.FuncPointer(engineFreeBuffer)
+	allocSharedPointer = region.FuncPointer(engineAllocShared)
+	freeSharedPointer  = region.FuncPointer(engineFreeShared)
+)
 
 // engineFreeBuffer is called when an ArrayBuffer made here is freed.
 func engineFreeBuffer(tls *libc.TLS, rt, _, p uintptr) { lib.Xjs_free_rt(tls, rt, p) }
@@ -13,8 +19,8 @@ func engineFreeBuffer(tls *libc.TLS, rt, _, p uintptr) { lib.Xjs_free_rt(tls, rt
 // Without these functions the engine allocates only the first length of a SharedArrayBuffer, and
 // grow then opens the memory behind it. With them it allocates the largest length at once.
 func (i *Isolate) allocateSharedBuffers() {
-	ptrAt[lib.TJSRuntime](i.rt).Fsab_funcs = lib.TJSSharedArrayBufferFunctions{
-		Fsab_alloc: funcPointer(engineAllocShared), Fsab_free: funcPointer(engineFreeShared),
+	ptrAt[lib.TJSRuntime](i, i.rt).Fsab_funcs = lib.TJSSharedArrayBufferFunctions{
+		Fsab_alloc: allocSharedPointer, Fsab_free: freeSharedPointer,
 		Fsab_opaque: i.ctx,
 	}
 }
@@ -31,7 +37,7 @@ func (i *Isolate) NewBuffer(data []byte) Value {
 	if p == 0 {
 		return Exception
 	}
-	copy(bytesAt(p, len(data)), data)
+	copy(i.region.Bytes(p, len(data)), data)
 	v := Value(lib.XJS_NewArrayBuffer(i.tls, i.ctx, p, lib.Tsize_t(len(data)),
 		freeBufferPointer, 0, 0))
 	if v.IsException() {
@@ -40,21 +46,22 @@ func (i *Isolate) NewBuffer(data []byte) Value {
 	return v
 }
 
-// Buffer returns the memory of an ArrayBuffer or SharedArrayBuffer. It is valid until the script
-// runs again. If !ok, no exception is pending.
+// Buffer returns the memory of an ArrayBuffer or SharedArrayBuffer. It is a region.View, which ends
+// with the host function or the Run, and is valid until the script runs again.
+// If !ok, no exception is pending.
 func (i *Isolate) Buffer(v Value) (data []byte, ok bool) {
 	if !v.IsObject() {
 		return nil, false
 	}
-	switch class := ptrAt[lib.TJSObject](v.ptr()).Fclass_id; class {
+	switch class := ptrAt[lib.TJSObject](i, v.ptr()).Fclass_id; class {
 	case lib.EJS_CLASS_ARRAY_BUFFER, lib.EJS_CLASS_SHARED_ARRAY_BUFFER:
 	default:
 		return nil, false
 	}
-	n := i.tls.Alloc(16)
-	defer i.tls.Free(16)
+	n := i.pushResults()
+	defer i.popResults(n)
 	p := lib.XJS_GetArrayBuffer(i.tls, i.ctx, n, lib.TJSValue(v))
-	size := int(*ptrAt[lib.Tsize_t](n))
+	size := int(*ptrAt[lib.Tsize_t](i, n))
 	if p == 0 {
 		if size == 0 { // detached, which throws
 			i.DropException()
@@ -62,30 +69,30 @@ func (i *Isolate) Buffer(v Value) (data []byte, ok bool) {
 		return nil, false
 	}
 	i.copiedBytes += uint64(size)
-	return bytesAt(p, size), true
+	return i.region.View(p, size), true
 }
 
 // Bytes returns the memory of an ArrayBuffer, or the part that a typed array or DataView shows now.
-// It is empty if the buffer is detached or has become too short for the view, and valid until the
-// script runs again. For other values ok is false.
+// It is empty if the buffer is detached or has become too short for the view, and a view like that
+// of Buffer. For other values ok is false.
 func (i *Isolate) Bytes(v Value) (data []byte, ok bool) {
-	data, ok = v.bytes()
+	data, ok = i.bytesOf(v)
 	i.copiedBytes += uint64(len(data))
 	return data, ok
 }
 
-func (v Value) bytes() (data []byte, ok bool) {
+func (i *Isolate) bytesOf(v Value) (data []byte, ok bool) {
 	if !v.IsObject() {
 		return nil, false
 	}
-	obj := ptrAt[lib.TJSObject](v.ptr())
+	obj := *ptrAt[lib.TJSObject](i, v.ptr())
 	switch class := obj.Fclass_id; {
 	case class == lib.EJS_CLASS_ARRAY_BUFFER, class == lib.EJS_CLASS_SHARED_ARRAY_BUFFER:
-		return bufferBytes(obj), true
+		return i.bufferBytes(obj), true
 	case class == lib.EJS_CLASS_DATAVIEW:
-		return viewBytes(obj, 0), true
+		return i.viewBytes(obj, 0), true
 	case class >= lib.EJS_CLASS_UINT8C_ARRAY && class <= lib.EJS_CLASS_FLOAT64_ARRAY:
-		return viewBytes(obj, elementShift[class]), true
+		return i.viewBytes(obj, elementShift[class]), true
 	}
 	return nil, false
 }
@@ -98,19 +105,19 @@ var elementShift = [lib.EJS_CLASS_FLOAT64_ARRAY + 1]uint{
 	lib.EJS_CLASS_FLOAT64_ARRAY: 3,
 }
 
-func bufferBytes(obj *lib.TJSObject) []byte {
-	b := ptrAt[lib.TJSArrayBuffer](obj.Fu.Fopaque)
+func (i *Isolate) bufferBytes(obj lib.TJSObject) []byte {
+	b := *ptrAt[lib.TJSArrayBuffer](i, obj.Fu.Fopaque)
 	if b.Fdetached != 0 || b.Fbyte_length == 0 {
 		return nil
 	}
-	return bytesAt(b.Fdata, int(b.Fbyte_length))
+	return i.region.View(b.Fdata, int(b.Fbyte_length))
 }
 
 // viewBytes does not use the engine's own function: for a view that tracks the length of its
 // buffer, that gives the length at the time when the view was made.
-func viewBytes(obj *lib.TJSObject, shift uint) []byte {
-	v := ptrAt[lib.TJSTypedArray](obj.Fu.Fopaque)
-	whole := bufferBytes(ptrAt[lib.TJSObject](v.Fbuffer))
+func (i *Isolate) viewBytes(obj lib.TJSObject, shift uint) []byte {
+	v := *ptrAt[lib.TJSTypedArray](i, obj.Fu.Fopaque)
+	whole := i.bufferBytes(*ptrAt[lib.TJSObject](i, v.Fbuffer))
 	offset, size := int(v.Foffset), int(v.Flength)
 	if v.Ftrack_rab != 0 {
 		size = (len(whole) - offset) >> shift << shift

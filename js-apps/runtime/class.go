@@ -1,12 +1,10 @@
 package runtime
 
 import (
-	"unsafe"
-
 	"modernc.org/libc"
 	lib "modernc.org/libquickjs"
 
-	"concordat/js-apps/runtime/cstack"
+	"concordat/js-apps/runtime/region"
 )
 
 // There are three classes of host objects. Lazy ones are in lazy.go.
@@ -18,39 +16,25 @@ import (
 // An exotic object has a property for every name. A function in its slot makes the property at each
 // access.
 
-// classID numbers are the same for all isolates of the process.
-var (
-	slotClassID   = newClassID()
-	exoticClassID = newClassID()
+// The host's classes follow the engine's own.
+const (
+	slotClassID lib.TJSClassID = lib.EJS_CLASS_INIT_COUNT + iota
+	exoticClassID
+	lazyClassID
 )
 
-func newClassID() lib.TJSClassID {
-	tls := cstack.New()
-	defer cstack.Close(tls)
-	return lib.XJS_NewClassID(tls, static.alloc(8))
-}
+var (
+	className       = region.ConstantText("Object")
+	freeSlotPointer = region.FuncPointer(engineFreeSlot)
 
-var slotClassDef = func() uintptr {
-	p := static.alloc(40)
-	*ptrAt[lib.TJSClassDef](p) = lib.TJSClassDef{
-		Fclass_name: static.allocCString("Object"),
-		Ffinalizer:  funcPointer(engineFreeSlot),
-	}
-	return p
-}()
-
-var exoticClassDef = func() uintptr {
-	m := static.alloc(88)
-	*ptrAt[lib.TJSClassExoticMethods](m) =
-		lib.TJSClassExoticMethods{Fget_own_property: funcPointer(engineExoticGet)}
-	p := static.alloc(40)
-	*ptrAt[lib.TJSClassDef](p) = lib.TJSClassDef{
-		Fclass_name: static.allocCString("Object"),
-		Ffinalizer:  funcPointer(engineFreeSlot),
-		Fexotic:     m,
-	}
-	return p
-}()
+	slotClassDef   = region.Constant(lib.TJSClassDef{Fclass_name: className, Ffinalizer: freeSlotPointer})
+	exoticClassDef = region.Constant(lib.TJSClassDef{
+		Fclass_name: className, Ffinalizer: freeSlotPointer,
+		Fexotic: region.Constant(lib.TJSClassExoticMethods{
+			Fget_own_property: region.FuncPointer(engineExoticGet),
+		}),
+	})
+)
 
 func (i *Isolate) registerClasses() error {
 	if lib.XJS_NewClass(i.tls, i.rt, slotClassID, slotClassDef) < 0 ||
@@ -84,6 +68,9 @@ func (s *slotTable) freeSlot(k int) {
 	if k < s.baselineLen {
 		return
 	}
+	if len(s.free) == len(s.values) { // a slot was freed twice
+		panic(region.Damaged)
+	}
 	s.values[k] = nil
 	s.free = append(s.free, k)
 }
@@ -104,9 +91,16 @@ func (i *Isolate) NewSlot(v any) Value {
 		lib.TJSValue(Null), slotClassID)), v)
 }
 
+// minObjectBytes is less than an object takes of the arena.
+const minObjectBytes = 64
+
 func (i *Isolate) attachSlot(obj Value, v any) Value {
 	if !obj.IsException() {
-		*opaquePtr(obj) = uintptr(i.slots.allocSlot(v) + 1)
+		slot := i.slots.allocSlot(v)
+		if slot > i.arena.mapped/minObjectBytes { // objects were lost without their finalizer
+			i.region.Halt(region.Damaged)
+		}
+		*ptrAt[uintptr](i, obj.ptr()+unionOffset) = uintptr(slot + 1)
 	}
 	return obj
 }
@@ -115,25 +109,24 @@ func (i *Isolate) attachSlot(obj Value, v any) Value {
 func (i *Isolate) Slot(obj Value) (any, bool) { return i.slotValue(obj, slotClassID) }
 
 func (i *Isolate) slotValue(obj Value, class lib.TJSClassID) (any, bool) {
-	if !obj.IsObject() || uint32(ptrAt[lib.TJSObject](obj.ptr()).Fclass_id) != class {
+	if !obj.IsObject() || uint32(ptrAt[lib.TJSObject](i, obj.ptr()).Fclass_id) != class {
 		return nil, false
 	}
-	p := *opaquePtr(obj)
+	p := i.opaque(obj)
 	if p == 0 {
 		return nil, false
 	}
 	return i.slots.values[p-1], true
 }
 
-// opaquePtr returns the engine's number in an object of a host class.
-func opaquePtr(obj Value) *uintptr {
-	return ptrAt[uintptr](obj.ptr() + unsafe.Offsetof(lib.TJSObject{}.Fu))
-}
+// opaque returns the first word of an object's union. For a class of the host, that is its slot.
+func (i *Isolate) opaque(obj Value) uintptr { return *ptrAt[uintptr](i, obj.ptr()+unionOffset) }
 
 // engineFreeSlot is called when an object with a slot is freed.
-func engineFreeSlot(_ *libc.TLS, rt uintptr, obj lib.TJSValue) {
-	if p := *opaquePtr(Value(obj)); p != 0 {
-		isolateAt(ptrAt[lib.TJSRuntime](rt).Fuser_opaque).slots.freeSlot(int(p - 1))
+func engineFreeSlot(tls *libc.TLS, _ uintptr, obj lib.TJSValue) {
+	i := isolateOf(tls)
+	if p := i.opaque(Value(obj)); p != 0 {
+		i.slots.freeSlot(int(p - 1))
 	}
 }
 
@@ -149,8 +142,8 @@ func (i *Isolate) NewExotic(get GetFunc) Value {
 
 // engineExoticGet returns 1 and a descriptor, 0 for "no such property" or -1 with an exception. The
 // engine passes no descriptor when it only asks whether the property exists.
-func engineExoticGet(_ *libc.TLS, ctx, desc uintptr, obj lib.TJSValue, atom lib.TJSAtom) int32 {
-	i := contextIsolate(ctx)
+func engineExoticGet(tls *libc.TLS, _, desc uintptr, obj lib.TJSValue, atom lib.TJSAtom) int32 {
+	i := isolateOf(tls)
 	get, ok := i.slotValue(Value(obj), exoticClassID)
 	if !ok {
 		return 0
@@ -168,7 +161,7 @@ func engineExoticGet(_ *libc.TLS, ctx, desc uintptr, obj lib.TJSValue, atom lib.
 	if v.IsException() {
 		return -1
 	}
-	*ptrAt[lib.TJSPropertyDescriptor](desc) = lib.TJSPropertyDescriptor{
+	*ptrAt[lib.TJSPropertyDescriptor](i, desc) = lib.TJSPropertyDescriptor{
 		Fvalue:  lib.TJSValue(v),
 		Fgetter: lib.TJSValue(Undefined),
 		Fsetter: lib.TJSValue(Undefined),

@@ -2,7 +2,6 @@ package runtime
 
 import (
 	"slices"
-	"unsafe"
 
 	lib "modernc.org/libquickjs"
 )
@@ -23,11 +22,11 @@ func (i *Isolate) CopySlot(template Value, v any, values ...Value) Value {
 
 // copyShape gives an empty object the properties of template.
 func (i *Isolate) copyShape(obj, template Value, values []Value) Value {
-	from := ptrAt[lib.TJSObject](template.ptr())
-	shape := ptrAt[lib.TJSShape](from.Fshape)
+	from := *ptrAt[lib.TJSObject](i, template.ptr())
+	shape := *ptrAt[lib.TJSShape](i, from.Fshape)
 	props := uintptr(0)
 	if !obj.IsException() && !slices.ContainsFunc(values, Value.IsException) {
-		props = lib.Xjs_malloc(i.tls, i.ctx, propertyBytes*lib.Tsize_t(shape.Fprop_size))
+		props = lib.Xjs_malloc(i.tls, i.ctx, valueBytes*lib.Tsize_t(shape.Fprop_size))
 	}
 	if props == 0 {
 		for _, v := range values {
@@ -37,61 +36,63 @@ func (i *Isolate) copyShape(obj, template Value, values []Value) Value {
 		return Exception
 	}
 	n := int(shape.Fprop_count)
-	own, all := unsafe.Slice(ptrAt[Value](from.Fprop), n), unsafe.Slice(ptrAt[Value](props), n)
-	for k := copy(all, values); k < n; k++ {
-		all[k] = own[k]
-		dupProperty(from.Fshape, k, own[k])
+	for k := copy(sliceAt[Value](i, props, n), values); k < n; k++ {
+		v := *ptrAt[Value](i, from.Fprop+uintptr(k)*valueBytes)
+		*ptrAt[Value](i, props+uintptr(k)*valueBytes) = v
+		i.dupProperty(from.Fshape, k, v)
 	}
-	to := ptrAt[lib.TJSObject](obj.ptr())
-	lib.Xjs_free(i.tls, i.ctx, to.Fprop)
+	empty := *ptrAt[lib.TJSObject](i, obj.ptr())
+	lib.Xjs_free(i.tls, i.ctx, empty.Fprop)
 	// All empty objects share a shape. Its last count stays, for the next one.
-	if count := ptrAt[int32](to.Fshape - 4); *count > 1 {
-		*count--
+	if *ptrAt[int32](i, empty.Fshape-4) > 1 {
+		*ptrAt[int32](i, empty.Fshape-4)--
 	}
-	*ptrAt[int32](from.Fshape - 4)++
-	to.Fshape, to.Fprop = from.Fshape, props
+	*ptrAt[int32](i, from.Fshape-4)++
+	ptrAt[lib.TJSObject](i, obj.ptr()).Fshape = from.Fshape
+	ptrAt[lib.TJSObject](i, obj.ptr()).Fprop = props
 	return obj
 }
 
 // Layout of the engine's shapes. The table of hashes after the header is as long as its mask says,
 // and the properties follow it. The upper bits of a property's first word are its flags.
-const (
-	propertyBytes = lib.Tsize_t(unsafe.Sizeof(lib.TJSProperty{}))
-	shapeBytes    = unsafe.Sizeof(lib.TJSShape{})
-	flagsShift    = 26
-)
+const flagsShift = 26
+
+var shapeBytes, propertyBytes = sizeOf[lib.TJSShape](), sizeOf[lib.TJSShapeProperty]()
 
 // shapeProperty returns the first word of property k of a shape.
-func shapeProperty(shape uintptr, k int) *uint32 {
-	hashes := uintptr(ptrAt[lib.TJSShape](shape).Fprop_hash_mask) + 1
-	const propertyBytes = unsafe.Sizeof(lib.TJSShapeProperty{})
-	return ptrAt[uint32](shape + shapeBytes + 4*hashes + propertyBytes*uintptr(k))
+func (i *Isolate) shapeProperty(shape uintptr, k int) uint32 {
+	hashes := uintptr(ptrAt[lib.TJSShape](i, shape).Fprop_hash_mask) + 1
+	return *ptrAt[uint32](i, shape+shapeBytes+4*hashes+propertyBytes*uintptr(k))
 }
 
 // dupProperty adds a count to what property k of a shape holds. An accessor has the addresses of
 // its getter and setter in place of a value and its tag.
-func dupProperty(shape uintptr, k int, v Value) {
-	if *shapeProperty(shape, k)>>flagsShift&lib.MJS_PROP_TMASK != lib.MJS_PROP_GETSET {
-		Dup(v)
+func (i *Isolate) dupProperty(shape uintptr, k int, v Value) {
+	if i.shapeProperty(shape, k)>>flagsShift&lib.MJS_PROP_TMASK != lib.MJS_PROP_GETSET {
+		i.Dup(v)
 		return
 	}
-	Dup(taggedValue(lib.EJS_TAG_OBJECT, v.Fu.Fuint641))
+	i.Dup(taggedValue(lib.EJS_TAG_OBJECT, v.Fu.Fuint641))
 	if setter := uint64(v.Ftag); setter != 0 {
-		Dup(taggedValue(lib.EJS_TAG_OBJECT, setter))
+		i.Dup(taggedValue(lib.EJS_TAG_OBJECT, setter))
 	}
 }
 
 // IsPlain reports an object without behaviour of its own: no proxy, function, wrapped value or
 // the like. proto is its prototype.
-func (v Value) IsPlain(proto Value) bool { return v.hasClassAndProto(lib.EJS_CLASS_OBJECT, proto) }
+func (i *Isolate) IsPlain(v, proto Value) bool {
+	return i.hasClassAndProto(v, lib.EJS_CLASS_OBJECT, proto)
+}
 
 // IsArray reports an array. proto is its prototype.
-func (v Value) IsArray(proto Value) bool { return v.hasClassAndProto(lib.EJS_CLASS_ARRAY, proto) }
+func (i *Isolate) IsArray(v, proto Value) bool {
+	return i.hasClassAndProto(v, lib.EJS_CLASS_ARRAY, proto)
+}
 
-func (v Value) hasClassAndProto(class uint16, proto Value) bool {
+func (i *Isolate) hasClassAndProto(v Value, class uint16, proto Value) bool {
 	if !v.IsObject() {
 		return false
 	}
-	obj := ptrAt[lib.TJSObject](v.ptr())
-	return obj.Fclass_id == class && ptrAt[lib.TJSShape](obj.Fshape).Fproto == proto.ptr()
+	obj := *ptrAt[lib.TJSObject](i, v.ptr())
+	return obj.Fclass_id == class && ptrAt[lib.TJSShape](i, obj.Fshape).Fproto == proto.ptr()
 }

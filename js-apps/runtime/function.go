@@ -1,10 +1,10 @@
 package runtime
 
 import (
-	"unsafe"
-
 	"modernc.org/libc"
 	lib "modernc.org/libquickjs"
+
+	"concordat/js-apps/runtime/region"
 )
 
 // HostFunc is a function of the host. args is only valid during the call, and its values stay the
@@ -25,23 +25,36 @@ func Register(f HostFunc) FuncID {
 	return FuncID(len(funcs) - 1)
 }
 
-var callPointer = funcPointer(engineCall)
+var callPointer = region.FuncPointer(engineCall)
 
 // engineCall is the C function through which the engine calls every host function.
-func engineCall(_ *libc.TLS, ctx uintptr, this lib.TJSValue, argc int32, argv uintptr,
+func engineCall(tls *libc.TLS, ctx uintptr, this lib.TJSValue, argc int32, argv uintptr,
 	magic int32) lib.TJSValue {
-	var args []Value
-	if argc > 0 {
-		args = unsafe.Slice(ptrAt[Value](argv), int(argc))
-	}
-	i := contextIsolate(ctx)
+	i := isolateOf(tls)
 	outer := i.copiedBytes
 	if outer > maxUncheckedCopies && !i.mayHoldCopies() {
 		return lib.TJSValue(i.ThrowOutOfMemory())
 	}
+	outerArgs, outerViews := len(i.args), i.region.Views()
+	args := i.copyArgs(argv, int(argc))
 	result := i.permittedFunc(magic)(i, Value(this), args)
-	i.copiedBytes = outer
+	i.copiedBytes, i.args = outer, i.args[:outerArgs]
+	i.region.EndViews(outerViews)
 	return lib.TJSValue(result)
+}
+
+// maxCachedArgs bounds the room for arguments that an isolate keeps between calls.
+const maxCachedArgs = 256
+
+// copyArgs takes arguments out of the region, where they could change or move during the call.
+func (i *Isolate) copyArgs(argv uintptr, n int) []Value {
+	from, end := len(i.args), len(i.args)+max(n, 0)
+	// The originals are in the heap or on the stack, unless a damaged engine passes the same again.
+	if end > maxCachedArgs && end*valueBytes > i.arena.mapped+i.maxStackBytes() {
+		i.region.Halt(region.Damaged)
+	}
+	i.args = append(i.args, sliceAt[Value](i, argv, end-from)...)
+	return i.args[from:end:end]
 }
 
 // NewFunction makes a function object, and so permits the isolate to call the function.
@@ -67,14 +80,10 @@ func (i *Isolate) newFunction(id FuncID, name string, length int, kind int32) Va
 
 // Construct evaluates new fn(...args) with a given new.target.
 func (i *Isolate) Construct(fn, newTarget Value, args []Value) Value {
-	n := 16 * max(len(args), 1)
-	argv := i.tls.Alloc(n)
-	defer i.tls.Free(n)
-	for k, a := range args {
-		*ptrAt[Value](argv + uintptr(16*k)) = a
-	}
+	argv := i.pushValues(args)
+	defer i.region.PopFrame(argv)
 	return Value(lib.XJS_CallConstructor2(i.tls, i.ctx, lib.TJSValue(fn), lib.TJSValue(newTarget),
-		int32(len(args)), argv))
+		int32(len(args)), argv.At))
 }
 
 // PromiseState is the state of a promise.
@@ -108,7 +117,7 @@ func (i *Isolate) JobPending() bool { return lib.XJS_IsJobPending(i.tls, i.rt) !
 // waited. !ok means that an exception is pending. Only limits cause that here, since an exception
 // of a script rejects a promise.
 func (i *Isolate) RunJob() (ran, ok bool) {
-	if engineInterrupt(i.tls, i.rt, i.index) != 0 {
+	if engineInterrupt(i.tls, i.rt, 0) != 0 {
 		i.ThrowUncatchable(interruptedMessage)
 		return false, false
 	}

@@ -3,7 +3,6 @@ package runtime
 import (
 	goruntime "runtime"
 	"strings"
-	"unsafe"
 
 	lib "modernc.org/libquickjs"
 )
@@ -30,6 +29,8 @@ const errorReserve = 32 << 10
 const (
 	enginePrefix = "modernc.org/libquickjs."
 	interpreter  = "_JS_CallInternal"
+	// rewrittenPrefix is added to the names of functions that have an entry point for the host.
+	rewrittenPrefix = "own_"
 	// maxCallers is more than the longest chain of functions in survivors.
 	maxCallers = 32
 )
@@ -83,6 +84,7 @@ func chooseRefusal() refusal {
 		var frame goruntime.Frame
 		frame, more = frames.Next()
 		name, inEngine := strings.CutPrefix(frame.Function, enginePrefix)
+		name = strings.TrimPrefix(name, rewrittenPrefix)
 		switch {
 		case !inEngine && !reachedEngine: // the allocator itself
 		case !inEngine, name == interpreter:
@@ -107,9 +109,9 @@ func (i *Isolate) refuseBlock(r refusal) uintptr {
 
 // The compiler numbers the scopes of a function in 16 bits, without a check. Beyond that it would
 // write bytecode for the wrong variables. So their list may not grow so far.
-const (
+var (
 	scopeMaker    = "_push_scope"
-	maxScopeBytes = 64_000 * lib.Tsize_t(unsafe.Sizeof(lib.TJSVarScope{}))
+	maxScopeBytes = 64_000 * lib.Tsize_t(sizeOf[lib.TJSVarScope]())
 )
 
 // isCalledBy reports whether a function of the engine is among the allocator's nearest callers.

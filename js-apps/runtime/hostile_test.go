@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"concordat/js-apps/runtime/cstack"
 	"concordat/tests/fixture"
 )
 
@@ -108,7 +107,7 @@ func TestEndlessBuiltins(t *testing.T) {
 				t.Errorf("%s, dead %v, timed out %v", got, i.IsDead(), i.TimedOut())
 			}
 			revoked := i.watchdog.memoryState.Load() == memoryRevoked
-			fixture.Equal(t, revoked, !HaltsWithoutFault(), "the memory was revoked")
+			fixture.Equal(t, revoked, Form() == PlainForm, "the memory was revoked")
 			if d := time.Since(start); d > 20*time.Second {
 				t.Errorf("took %v", d)
 			}
@@ -222,12 +221,10 @@ func TestFault(t *testing.T) {
 func TestBadAddress(t *testing.T) {
 	i := newTestIsolate(t)
 	err := i.Run(context.Background(), generous, func() error {
-		*ptrAt[byte](0xdead0000) = 1
+		*ptrAt[byte](i, 0xdead0000) = 1
 		return nil
 	})
-	if !errors.Is(err, ErrCrashed) {
-		t.Fatal(err)
-	}
+	fixture.Equal(t, errors.Is(err, ErrCrashed), !HaltsWithoutFault(), err)
 }
 
 // No change by a script remains after a reset.
@@ -275,11 +272,11 @@ func TestResetReturnsStack(t *testing.T) {
 	i := newTestIsolate(t)
 	fixture.Check(t, i.SaveBaseline())
 	runIn(t, i, generous, "(function f() { f() })()")
-	if !cstack.IsLarge(i.tls) {
+	if !i.region.HasLargeStack() {
 		t.Fatal("the recursion took little stack")
 	}
 	i.Reset()
-	if cstack.IsLarge(i.tls) {
+	if i.region.HasLargeStack() {
 		t.Error("the stack is kept")
 	}
 	fixture.Equal(t, runIn(t, i, generous, "1+1"), "2")

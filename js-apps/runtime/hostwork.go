@@ -10,7 +10,7 @@ func (i *Isolate) CheckTime() bool {
 	if !i.mustStop() {
 		return true
 	}
-	ptrAt[lib.TJSContext](i.ctx).Finterrupt_counter = 0
+	ptrAt[lib.TJSContext](i, i.ctx).Finterrupt_counter = 0
 	i.ThrowUncatchable(interruptedMessage)
 	return false
 }

@@ -5,15 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
-	"sync"
-	"sync/atomic"
 	"time"
-	"unsafe"
 
 	"modernc.org/libc"
 	lib "modernc.org/libquickjs"
 
-	"concordat/js-apps/runtime/cstack"
+	"concordat/js-apps/runtime/region"
 	"concordat/ledger/base/clock"
 )
 
@@ -49,19 +46,25 @@ var ErrNoMemory = errors.New("no memory for a JavaScript interpreter")
 type Isolate struct {
 	// State belongs to the owner: host functions find their call in it.
 	State any
+	// Clock is what the confined engine's own Date reads. Without one it is always 1970.
+	Clock func(*Isolate) time.Time
 
 	arena    arena
-	tls      *libc.TLS
+	region   *region.Region
+	tls      *libc.TLS // the handle of the region
 	rt, ctx  uintptr
-	index    uintptr
 	atoms    []lib.TJSAtom // by Name
-	scratch  memoryMapping
+	scratch  scratchBuffer
 	modules  moduleLoader
 	slots    slotTable
 	retained [maxRetainedValues]Value
 	dead     bool
 	// heapAtStart is the size of the heap when Run began.
 	heapAtStart uint64
+	// heapLimit is that of the present Run. The engine has its own copy, which it could change.
+	heapLimit uint64
+	// args has copies of the arguments of the host functions in progress.
+	args []Value
 	// copiedBytes are those of the texts and buffers that the host functions in progress have read.
 	copiedBytes uint64
 	permitted   permittedFuncs
@@ -81,62 +84,20 @@ type Isolate struct {
 	watchdog watchdog
 }
 
-// isolateRegistry finds isolates by the number that the engine has. Lookups take no lock; the slice
-// is replaced when it grows.
-var isolateRegistry struct {
-	entries atomic.Pointer[[]*Isolate]
-	mu      struct {
-		sync.Mutex
-		free []uintptr
-	}
-}
-
-func isolateAt(index uintptr) *Isolate { return (*isolateRegistry.entries.Load())[index] }
-
-// contextIsolate returns the isolate of an engine context.
-func contextIsolate(ctx uintptr) *Isolate {
-	return isolateAt(ptrAt[lib.TJSContext](ctx).Fuser_opaque)
-}
-
-func registerIsolate(i *Isolate) {
-	isolateRegistry.mu.Lock()
-	defer isolateRegistry.mu.Unlock()
-	var old []*Isolate
-	if p := isolateRegistry.entries.Load(); p != nil {
-		old = *p
-	}
-	next := append([]*Isolate(nil), old...)
-	if n := len(isolateRegistry.mu.free); n > 0 {
-		i.index = isolateRegistry.mu.free[n-1]
-		isolateRegistry.mu.free = isolateRegistry.mu.free[:n-1]
-		next[i.index] = i
-	} else {
-		i.index = uintptr(len(next))
-		next = append(next, i)
-	}
-	isolateRegistry.entries.Store(&next)
-}
-
-func unregisterIsolate(i *Isolate) {
-	isolateRegistry.mu.Lock()
-	defer isolateRegistry.mu.Unlock()
-	next := append([]*Isolate(nil), *isolateRegistry.entries.Load()...)
-	next[i.index] = nil
-	isolateRegistry.mu.free = append(isolateRegistry.mu.free, i.index)
-	isolateRegistry.entries.Store(&next)
-}
-
-// funcPointer returns the engine's form of a function pointer: the address of the function value. f
-// must be a top-level function, or stay reachable.
-func funcPointer(f any) uintptr {
-	type iface [2]uintptr
-	return (*iface)(unsafe.Pointer(&f))[1]
-}
+// isolateOf returns the isolate whose engine has made a callback. The first argument is the only
+// one that a damaged engine cannot choose.
+func isolateOf(tls *libc.TLS) *Isolate { return region.Of(tls).Host.Owner.(*Isolate) }
 
 // New makes an isolate with only the standard globals.
 func New() (i *Isolate, err error) {
-	i = &Isolate{tls: cstack.New()}
-	registerIsolate(i)
+	i = &Isolate{stack: stackState{limit: framesPerMiB}}
+	i.region = region.New(region.Host{
+		Owner: i, MayMove: i.mayMove, MayUseStack: i.mayUseStack, Now: i.readClock,
+	})
+	if i.region == nil {
+		return nil, ErrNoMemory
+	}
+	i.tls, i.arena.region = i.region.Handle(), i.region
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("%w: %v", ErrNoMemory, r)
@@ -146,27 +107,34 @@ func New() (i *Isolate, err error) {
 			i = nil
 		}
 	}()
-	i.arena.maxMapped, i.arena.mayMap = arenaSlack+2*maxHeapBytes, i.requestMemory
-	i.rt = lib.XJS_NewRuntime2(i.tls, mallocFunctions, i.index)
+	i.arena.maxMapped, i.arena.mayMap = arenaSlack+2*maxHeapBytes, i.mayMap
+	i.rt = lib.XJS_NewRuntime2(i.tls, mallocFunctions, 0)
 	if i.rt == 0 {
 		return i, ErrNoMemory
 	}
-	lib.XJS_SetRuntimeOpaque(i.tls, i.rt, i.index)
-	lib.XJS_SetInterruptHandler(i.tls, i.rt, interruptPointer, i.index)
-	lib.XJS_SetModuleLoaderFunc(i.tls, i.rt, normalizePointer, loadPointer, i.index)
+	lib.XJS_SetInterruptHandler(i.tls, i.rt, interruptPointer, 0)
+	lib.XJS_SetModuleLoaderFunc(i.tls, i.rt, normalizePointer, loadPointer, 0)
 	lib.XJS_SetStripInfo(i.tls, i.rt, lib.MJS_STRIP_SOURCE)
 	if i.ctx = newContext(i.tls, i.rt); i.ctx == 0 {
 		return i, ErrNoMemory
 	}
-	lib.XJS_SetContextOpaque(i.tls, i.ctx, i.index)
-	if i.scratch, err = mapMemory(scratchBytes); err != nil {
+	var ok bool
+	if i.scratch.Span, ok = i.region.Map(scratchBytes); !ok {
 		return i, ErrNoMemory
 	}
 	i.watchFrames()
 	i.replaceProxy()
 	i.allocateSharedBuffers()
 	i.internNames()
+	i.plantFaults()
 	return i, i.registerClasses()
+}
+
+func (i *Isolate) readClock() time.Time {
+	if i.Clock == nil {
+		return time.Unix(0, 0)
+	}
+	return i.Clock(i)
 }
 
 // newContext adds the same objects as CCF's engine: all except weak references, with which a script
@@ -189,22 +157,24 @@ func newContext(tls *libc.TLS, rt uintptr) uintptr {
 	return ctx
 }
 
-// Close frees all memory by unmapping the arena. The engine is not called.
+// Close frees all memory by unmapping it. The engine is not called.
 func (i *Isolate) Close() {
 	if i.tls == nil {
 		return
 	}
 	i.dead = true
 	i.watchdog.stopTimer()
-	unregisterIsolate(i)
-	i.arena.unmapAll()
-	i.scratch.unmap()
-	cstack.Close(i.tls)
+	i.arena.dropBaseline()
+	if Form() == PlainForm { // its memory is in many places
+		i.arena.unmapAll()
+		i.region.Unmap(i.scratch.Span)
+	}
+	i.region.Close()
 	i.tls = nil
 }
 
 // IsDead reports whether the isolate has ended, and must be closed.
-func (i *Isolate) IsDead() bool { return i.dead || cstack.IsHalted(i.tls) }
+func (i *Isolate) IsDead() bool { return i.dead || i.region.Halted }
 
 // ending is the value of the panic with which the host ends an isolate.
 type ending struct{ error }
@@ -220,7 +190,7 @@ func (i *Isolate) end(err error) {
 func (i *Isolate) SaveBaseline() error {
 	lib.XJS_RunGC(i.tls, i.rt)
 	// A short request never needs a collection: the reset frees its garbage.
-	used := ptrAt[lib.TJSRuntime](i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_size
+	used := ptrAt[lib.TJSRuntime](i, i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_size
 	lib.XJS_SetGCThreshold(i.tls, i.rt, used+used/2+gcHeadroom)
 	i.slots.saveBaseline()
 	i.stack.baselineLargestFrame = i.stack.largestFrame
@@ -240,20 +210,27 @@ func (i *Isolate) DropBaseline() {
 // gcHeadroom is the memory that a request may allocate before the cycle collector runs.
 const gcHeadroom = 4 << 20
 
-// Reset restores the baseline.
+// Reset restores the baseline, and wipes the memory that was used since.
 func (i *Isolate) Reset() {
 	i.arena.resetToBaseline()
 	i.slots.resetToBaseline()
 	i.stack.largestFrame = i.stack.baselineLargestFrame
-	if cstack.IsLarge(i.tls) { // it is outside the arena
-		cstack.Close(i.tls)
-		i.tls = cstack.New()
-	}
+	clear(i.region.Bytes(i.scratch.At, i.scratch.used))
+	i.scratch.used = 0
+}
+
+// ResetAll is Reset for scripts that do not trust each other. It also wipes the memory that was not
+// used, in which a damaged engine may have left something.
+func (i *Isolate) ResetAll() {
+	i.scratch.used = scratchBytes
+	i.Reset()
+	i.arena.wipeAfterImage(i.arena.end)
+	i.region.WipeUnused()
 }
 
 // HeapBytes returns the size of the heap, as the limit counts it.
 func (i *Isolate) HeapBytes() uint64 {
-	return ptrAt[lib.TJSRuntime](i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_size
+	return ptrAt[lib.TJSRuntime](i, i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_size
 }
 
 // Run calls f under limits. They cover everything that f does with the isolate. f may be left by a
@@ -288,17 +265,23 @@ func panicError(r any) error {
 	if e, ok := r.(ending); ok {
 		return e.error
 	}
-	if r == cstack.Overdue {
+	switch r {
+	case region.Overdue:
 		return ErrOverdue
+	case region.TooDeep:
+		return ErrOutOfStack
+	case region.NoMemory:
+		return ErrOutOfHeap
 	}
 	return fmt.Errorf("%w: %v", ErrCrashed, r)
 }
 
 func (i *Isolate) beginRun(ctx context.Context, l Limits) {
+	i.region.BeginCall()
 	heap := min(l.HeapBytes, maxHeapBytes)
 	i.heapAtStart, i.copiedBytes = i.HeapBytes(), 0
 	i.arena.maxMapped = int(2*heap) + arenaSlack + i.arena.mapped
-	lib.XJS_SetMemoryLimit(i.tls, i.rt, heap)
+	i.setHeapLimit(heap)
 	i.setStackLimit(stackBytesToFrames(l.StackBytes))
 	i.run.ctx, i.run.start, i.run.timeout = ctx, clock.Now(), l.Time
 	i.run.timedOut, i.run.canceled, i.run.polls = false, false, 0
@@ -315,9 +298,18 @@ const (
 	pollsPerClockRead = 40
 )
 
+func (i *Isolate) setHeapLimit(bytes uint64) {
+	i.heapLimit = bytes
+	ptrAt[lib.TJSRuntime](i, i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_limit = bytes
+}
+
 func (i *Isolate) endRun() {
+	i.region.EndViews(0)
+	if i.args = i.args[:0]; cap(i.args) > maxCachedArgs {
+		i.args = nil
+	}
 	if !i.dead {
-		lib.XJS_SetMemoryLimit(i.tls, i.rt, ^lib.Tsize_t(0))
+		i.setHeapLimit(^lib.Tsize_t(0))
 	}
 	i.run.ctx, i.run.maxSteps = nil, 0
 }
@@ -338,8 +330,8 @@ func (i *Isolate) ExtendLimits(d time.Duration) {
 	if i.run.maxSteps != 0 {
 		i.run.maxSteps = i.run.usage.Steps + extendSteps
 	}
-	heap := max(ptrAt[lib.TJSRuntime](i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_limit, i.HeapBytes())
-	lib.XJS_SetMemoryLimit(i.tls, i.rt, heap+extendHeap)
+	heap := max(i.heapLimit, i.HeapBytes())
+	i.setHeapLimit(heap + extendHeap)
 	i.setStackLimit(max(i.stack.limit, stackBytesToFrames(extendStack)))
 }
 
@@ -365,7 +357,7 @@ func (i *Isolate) WithClockPaused(f func() error) error {
 // HeapFull reports whether the heap was above the limit before the present Run began. The engine
 // may still have free space in its own blocks and not notice.
 func (i *Isolate) HeapFull() bool {
-	return i.heapAtStart > ptrAt[lib.TJSRuntime](i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_limit
+	return i.heapAtStart > i.heapLimit
 }
 
 // TimedOut reports whether the limit of time or steps ended something in the last Run.
@@ -374,7 +366,7 @@ func (i *Isolate) TimedOut() bool { return i.run.timedOut }
 // Canceled reports whether the context of the last Run ended it.
 func (i *Isolate) Canceled() bool { return i.run.canceled }
 
-var interruptPointer = funcPointer(engineInterrupt)
+var interruptPointer = region.FuncPointer(engineInterrupt)
 
 // engineInterrupt is called by the engine's checks. A result other than zero ends the script with
 // an exception that it cannot catch.
@@ -384,20 +376,19 @@ var interruptPointer = funcPointer(engineInterrupt)
 // Therefore the engine checks at every branch and call from the first time on. Any code that
 // continues gets the next exception at once, and no loop can run another round, since that is a
 // branch itself.
-func engineInterrupt(_ *libc.TLS, _, opaque uintptr) int32 {
-	i := isolateAt(opaque)
+func engineInterrupt(tls *libc.TLS, _, _ uintptr) int32 {
+	i := isolateOf(tls)
 	if i.run.ctx == nil { // outside Run: constants are loaded at creation
 		return 0
 	}
-	counter := &ptrAt[lib.TJSContext](i.ctx).Finterrupt_counter
 	if i.meterStack(i.checkStack()) && !i.mustStop() {
-		next := i.countSteps(*counter)
+		next := i.countSteps(ptrAt[lib.TJSContext](i, i.ctx).Finterrupt_counter)
 		if !i.exceedsStepLimit() {
 			i.schedulePoll(next)
 			return 0
 		}
 	}
-	*counter = 0
+	ptrAt[lib.TJSContext](i, i.ctx).Finterrupt_counter = 0
 	return 1
 }
 

@@ -1,10 +1,12 @@
 package runtime
 
 import (
-	"unsafe"
+	_ "unsafe" // for go:linkname
 
 	"modernc.org/libc"
 	lib "modernc.org/libquickjs"
+
+	"concordat/js-apps/runtime/region"
 )
 
 // A lazy object is an ordinary one with a property whose value is made at its first use. To a
@@ -12,12 +14,9 @@ import (
 // same way. It has no interface for this, so the function that makes those is replaced by one that
 // also knows the host's.
 
-var (
-	lazyClassID = newClassID()
-	// lazyEntries has an entry of a function list for each name from NewLazyName. It only grows
-	// during package initialisation.
-	lazyEntries []uintptr
-)
+// lazyEntries has an entry of a function list for each name from NewLazyName. It only grows during
+// package initialisation.
+var lazyEntries []uintptr
 
 // LazyName is the name of a lazy property.
 type LazyName int
@@ -27,11 +26,10 @@ const lazyMagic = -1
 
 // NewLazyName registers the name of a lazy property. Call it only during package initialisation.
 func NewLazyName(text string) LazyName {
-	entry := static.alloc(int(unsafe.Sizeof(lib.TJSCFunctionListEntry{})))
-	*ptrAt[lib.TJSCFunctionListEntry](entry) = lib.TJSCFunctionListEntry{
-		Fname: static.allocCString(text), Fprop_flags: Plain, Fdef_type: lib.MJS_DEF_PROP_STRING,
+	entry := region.Constant(lib.TJSCFunctionListEntry{
+		Fname: region.ConstantText(text), Fprop_flags: Plain, Fdef_type: lib.MJS_DEF_PROP_STRING,
 		Fmagic: lazyMagic,
-	}
+	})
 	lazyEntries = append(lazyEntries, entry)
 	return LazyName(len(lazyEntries) - 1)
 }
@@ -72,18 +70,18 @@ func init() {
 	if *own == 0 {
 		panic("the JavaScript engine has no table _js_autoinit_func_table")
 	}
-	makeBuiltIn = *(*autoInitFunc)(unsafe.Pointer(own))
-	*own = funcPointer(engineMakeProperty)
+	makeBuiltIn = region.Func[autoInitFunc](*own)
+	*own = region.FuncPointer(engineMakeProperty)
 }
 
 // engineMakeProperty is called at the first use of a property from a function list.
 func engineMakeProperty(tls *libc.TLS, ctx, obj uintptr, name lib.TJSAtom,
 	entry uintptr) lib.TJSValue {
-	e := ptrAt[lib.TJSCFunctionListEntry](entry)
+	i := isolateOf(tls)
+	e := *ptrAt[lib.TJSCFunctionListEntry](i, entry)
 	if e.Fdef_type != lib.MJS_DEF_PROP_STRING || e.Fmagic != lazyMagic {
 		return makeBuiltIn(tls, ctx, obj, name, entry)
 	}
-	i := contextIsolate(ctx)
 	v, _ := i.slotValue(taggedValue(lib.EJS_TAG_OBJECT, uint64(obj)), lazyClassID)
 	return lib.TJSValue(v.(LazyValue).MakeValue(i))
 }

@@ -1,9 +1,10 @@
 package runtime
 
 import (
+	"modernc.org/libc"
 	lib "modernc.org/libquickjs"
 
-	"modernc.org/libc"
+	"concordat/js-apps/runtime/region"
 )
 
 // The engine's allocator. The engine asks for arenas of 4 KiB, which it divides among small objects
@@ -13,20 +14,16 @@ import (
 // allocator.
 const countedOverhead = 8
 
-var mallocFunctions = func() uintptr {
-	p := static.alloc(32)
-	*ptrAt[lib.TJSMallocFunctions](p) = lib.TJSMallocFunctions{
-		Fjs_malloc:             funcPointer(engineMalloc),
-		Fjs_free:               funcPointer(engineFree),
-		Fjs_realloc:            funcPointer(engineRealloc),
-		Fjs_malloc_usable_size: funcPointer(engineUsableSize),
-	}
-	return p
-}()
+var mallocFunctions = region.Constant(lib.TJSMallocFunctions{
+	Fjs_malloc:             region.FuncPointer(engineMalloc),
+	Fjs_free:               region.FuncPointer(engineFree),
+	Fjs_realloc:            region.FuncPointer(engineRealloc),
+	Fjs_malloc_usable_size: region.FuncPointer(engineUsableSize),
+})
 
-func engineMalloc(_ *libc.TLS, state uintptr, size lib.Tsize_t) uintptr {
-	s := ptrAt[lib.TJSMallocState](state)
-	i := isolateAt(s.Fopaque)
+func engineMalloc(tls *libc.TLS, state uintptr, size lib.Tsize_t) uintptr {
+	i := isolateOf(tls)
+	s := *ptrAt[lib.TJSMallocState](i, state)
 	// The separate bound of the size keeps the sum from overflowing.
 	if size > maxHeapBytes || s.Fmalloc_size+size > s.Fmalloc_limit {
 		i.run.usage.OutOfHeap = true
@@ -41,23 +38,26 @@ func engineMalloc(_ *libc.TLS, state uintptr, size lib.Tsize_t) uintptr {
 		i.run.usage.Aborted = true
 		return i.refuseBlock(chooseRefusal())
 	}
-	s.Fmalloc_count++
-	s.Fmalloc_size += lib.Tsize_t(blockSize(p)) + countedOverhead
+	ptrAt[lib.TJSMallocState](i, state).Fmalloc_count++
+	ptrAt[lib.TJSMallocState](i, state).Fmalloc_size += i.countedSize(p)
 	if size > smallBlock {
 		i.spendSteps(uint64(size) / bytesPerStep)
 	}
 	return p
 }
 
-func engineFree(_ *libc.TLS, state, p uintptr) {
+func (i *Isolate) countedSize(p uintptr) lib.Tsize_t {
+	return lib.Tsize_t(i.arena.blockSize(p)) + countedOverhead
+}
+
+func engineFree(tls *libc.TLS, state, p uintptr) {
 	if p == 0 {
 		return
 	}
-	s := ptrAt[lib.TJSMallocState](state)
-	a := &isolateAt(s.Fopaque).arena
-	s.Fmalloc_count--
-	s.Fmalloc_size -= lib.Tsize_t(blockSize(p)) + countedOverhead
-	a.dealloc(p)
+	i := isolateOf(tls)
+	ptrAt[lib.TJSMallocState](i, state).Fmalloc_count--
+	ptrAt[lib.TJSMallocState](i, state).Fmalloc_size -= i.countedSize(p)
+	i.arena.dealloc(p)
 }
 
 func engineRealloc(tls *libc.TLS, state, p uintptr, size lib.Tsize_t) uintptr {
@@ -71,10 +71,11 @@ func engineRealloc(tls *libc.TLS, state, p uintptr, size lib.Tsize_t) uintptr {
 		engineFree(tls, state, p)
 		return 0
 	}
+	i := isolateOf(tls)
 	if size > maxScopeBytes && isCalledBy(scopeMaker) {
-		isolateAt(ptrAt[lib.TJSMallocState](state).Fopaque).end(ErrOutOfHeap)
+		i.end(ErrOutOfHeap)
 	}
-	old := blockSize(p)
+	old := i.arena.blockSize(p)
 	if int(min(size, maxHeapBytes)) <= old && int(size) > old/2 {
 		return p
 	}
@@ -83,7 +84,7 @@ func engineRealloc(tls *libc.TLS, state, p uintptr, size lib.Tsize_t) uintptr {
 		return 0
 	}
 	n := min(old, int(size))
-	copy(bytesAt(q, n), bytesAt(p, n))
+	copy(i.region.Bytes(q, n), i.region.Bytes(p, n))
 	engineFree(tls, state, p)
 	return q
 }
@@ -92,5 +93,5 @@ func engineUsableSize(tls *libc.TLS, p uintptr) lib.Tsize_t {
 	if p == 0 {
 		return 0
 	}
-	return lib.Tsize_t(blockSize(p))
+	return lib.Tsize_t(isolateOf(tls).arena.blockSize(p))
 }

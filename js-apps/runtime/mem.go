@@ -1,67 +1,62 @@
 package runtime
 
 import (
-	"unsafe"
+	"reflect"
 
-	"concordat/js-apps/runtime/image"
+	lib "modernc.org/libquickjs"
+
+	"concordat/js-apps/runtime/region"
 )
 
-// An engine's memory is never on the Go heap: the engine calculates with plain addresses, and the
-// collector cannot see its references.
+// A script may have damaged its engine. So all that the host reads in the engine's memory is
+// hostile, and so are the arguments of callbacks and the results of the engine's functions.
 
-// ptrAt returns the memory at an address, with the engine's own layout as its type.
-func ptrAt[T any](addr uintptr) *T { return (*T)(unsafe.Add(nil, addr)) }
+// The forms of the engine: see region.Form.
+const (
+	PlainForm  = region.Plain
+	MaskedForm = region.Masked
+	WideForm   = region.Wide
+)
 
-// bytesAt returns the memory [addr, addr+n).
-func bytesAt(addr uintptr, n int) []byte {
-	return unsafe.Slice((*byte)(unsafe.Add(nil, addr)), n)
+// Form says how the engine of this program is confined. PlainForm is not.
+func Form() region.Form { return region.LinkedForm() }
+
+// ptrAt returns the object to which one of the engine's pointers points. The region may move at any
+// call of the engine, so the result must be dereferenced on the spot. A lint rule checks that.
+func ptrAt[T any](i *Isolate, p uintptr) *T { return region.At[T](i.region, p) }
+
+// sliceAt is ptrAt for n objects.
+func sliceAt[T any](i *Isolate, p uintptr, n int) []T { return region.Slice[T](i.region, p, n) }
+
+func sizeOf[T any]() uintptr { return reflect.TypeFor[T]().Size() }
+
+func offsetOf[T any](field string) uintptr {
+	f, ok := reflect.TypeFor[T]().FieldByName(field)
+	if !ok {
+		panic("the JavaScript engine has no field " + field)
+	}
+	return f.Offset
 }
 
-// memoryMapping is one sequence of anonymous pages. mapMemory makes one.
-type memoryMapping struct {
-	mem  []byte
-	base uintptr
-}
+// unionOffset is where an object has what depends on its class.
+var unionOffset = offsetOf[lib.TJSObject]("Fu")
 
 // pageSize is the unit of mappings; sizes are rounded up to it.
-const pageSize = image.PageSize
+const pageSize = region.PageSize
 
 func roundUp(n, unit int) int { return (n + unit - 1) / unit * unit }
 
-// static is memory for constants that the engine gets (class definitions, C strings). It is filled
-// during package initialisation and never freed.
-var static = newStatic()
+// resultBytes is room for what a function of the engine returns through pointers.
+const resultBytes = 16
 
-type staticMemory struct {
-	m    memoryMapping
-	used int
-}
+// pushResults returns a frame of resultBytes, which popResults frees.
+func (i *Isolate) pushResults() uintptr { return i.region.PushFrame(resultBytes).At }
 
-// staticBytes bounds the static memory.
-const staticBytes = 64 << 10
+func (i *Isolate) popResults(p uintptr) { i.region.PopFrame(region.Span{At: p, Size: resultBytes}) }
 
-func newStatic() *staticMemory {
-	m, err := mapMemory(staticBytes)
-	if err != nil {
-		panic("no memory for the JavaScript engine's constants: " + err.Error())
-	}
-	return &staticMemory{m: m}
-}
-
-// alloc returns the address of n zero bytes, aligned to 8.
-func (s *staticMemory) alloc(n int) uintptr {
-	s.used = roundUp(s.used, 8)
-	addr := s.m.base + uintptr(s.used)
-	s.used += n
-	if s.used > len(s.m.mem) {
-		panic("staticBytes is too small")
-	}
-	return addr
-}
-
-// allocCString stores s and a NUL.
-func (s *staticMemory) allocCString(text string) uintptr {
-	addr := s.alloc(len(text) + 1)
-	copy(bytesAt(addr, len(text)), text)
-	return addr
+// pushValues returns a frame with the arguments of a call.
+func (i *Isolate) pushValues(values []Value) region.Span {
+	frame := i.region.PushFrame(valueBytes * max(len(values), 1))
+	copy(sliceAt[Value](i, frame.At, len(values)), values)
+	return frame
 }

@@ -40,11 +40,35 @@ func (i *Isolate) SetMeter(m Meter) bool {
 
 // Footprint returns the bytes that the isolate takes between two calls.
 func (i *Isolate) Footprint() int64 {
-	bytes := i.arena.mapped + scratchBytes
+	bytes := i.memoryBytes(0)
 	if s := i.arena.baseline; s != nil {
 		bytes += s.bytes
 	}
 	return int64(bytes)
+}
+
+// memoryBytes returns the memory of the engine once its arena has so many more bytes. A masked
+// region takes memory also where it is not used.
+func (i *Isolate) memoryBytes(more int) int {
+	return max(i.arena.mapped+scratchBytes+more, i.region.HeldBytes())
+}
+
+// mayMap reports whether the arena may take so many more bytes.
+func (i *Isolate) mayMap(bytes int) bool {
+	return i.requestMemory(i.memoryBytes(bytes) - i.memoryBytes(0))
+}
+
+// regionSlack is what a region may need beside its arena, for the stack and for texts.
+const regionSlack = 32 << 20
+
+// mayMove reports whether the region may move to one of so many bytes. Meanwhile both count. Even
+// without a meter, gaps between its blocks cannot make it larger than the arena's bound requires.
+func (i *Isolate) mayMove(bytes int) bool {
+	if bytes/2 >= i.arena.maxMapped+regionSlack {
+		i.run.usage.Aborted = true // the other forms would go on
+		return false
+	}
+	return i.requestMemory(bytes)
 }
 
 // ChargeHost counts more memory that host functions hold for the call, outside the heap. After
@@ -70,7 +94,7 @@ func (i *Isolate) requestMemory(more int) bool {
 	}
 	need = (need/meterStep + 1) * meterStep
 	if m.refused = !m.meter(need); m.refused {
-		ptrAt[lib.TJSContext](i.ctx).Finterrupt_counter = 0 // the script ends at its next branch
+		ptrAt[lib.TJSContext](i, i.ctx).Finterrupt_counter = 0 // the script ends at its next branch
 		return false
 	}
 	m.granted = need
@@ -92,7 +116,7 @@ const maxUncheckedCopies = 1 << 20
 // mayHoldCopies is for a host function that begins while others are in progress, as from a getter
 // of their arguments. Those hold their copies meanwhile, which may be as large as the heap in all.
 func (i *Isolate) mayHoldCopies() bool {
-	if i.copiedBytes > ptrAt[lib.TJSRuntime](i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_limit {
+	if i.copiedBytes > i.heapLimit {
 		i.run.usage.OutOfHeap = true
 		return false
 	}

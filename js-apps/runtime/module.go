@@ -1,10 +1,13 @@
 package runtime
 
 import (
+	"math"
 	"strings"
 
 	"modernc.org/libc"
 	lib "modernc.org/libquickjs"
+
+	"concordat/js-apps/runtime/region"
 )
 
 // Source returns the source of a module by its absolute name ("/dir/file.js").
@@ -67,27 +70,22 @@ func withLeadingSlash(name string) string {
 }
 
 var (
-	normalizePointer = funcPointer(engineNormalize)
-	loadPointer      = funcPointer(engineLoad)
+	normalizePointer = region.FuncPointer(engineNormalize)
+	loadPointer      = region.FuncPointer(engineLoad)
 )
 
-func goString(p uintptr) string {
-	n := 0
-	for *ptrAt[byte](p + uintptr(n)) != 0 {
-		n++
-	}
-	return string(bytesAt(p, n))
-}
+func (i *Isolate) goString(p uintptr) string { return string(i.region.Text(p, math.MaxInt)) }
 
-func engineNormalize(_ *libc.TLS, ctx, base, name, _ uintptr) uintptr {
-	return contextIsolate(ctx).newCString(Normalize(goString(base), goString(name)))
+func engineNormalize(tls *libc.TLS, _, base, name, _ uintptr) uintptr {
+	i := isolateOf(tls)
+	return i.newCString(Normalize(i.goString(base), i.goString(name)))
 }
 
 // engineLoad loads an imported module. If it fails it leaves no exception, as CCF's loader does:
 // the importing module then "fails to compile" with null.
-func engineLoad(_ *libc.TLS, ctx, name, _ uintptr) uintptr {
-	i := contextIsolate(ctx)
-	m, ok := i.LoadModule(goString(name))
+func engineLoad(tls *libc.TLS, _, name, _ uintptr) uintptr {
+	i := isolateOf(tls)
+	m, ok := i.LoadModule(i.goString(name))
 	if !ok || m.IsException() {
 		i.DropException()
 		return 0
@@ -139,26 +137,25 @@ func (i *Isolate) evalSource(name string, source []byte, flags int32) Value {
 	}
 	defer i.freeBlock(cname)
 	// withCString cannot be used: compiling loads other modules, which would overwrite the text.
-	text, err := mapMemory(roundUp(len(source)+1, pageSize))
-	if err != nil {
+	text, ok := i.mapText(source)
+	if !ok {
 		return i.ThrowOutOfMemory()
 	}
-	defer text.unmap()
-	copy(text.mem, source)
-	return Value(lib.XJS_Eval(i.tls, i.ctx, text.base, lib.Tsize_t(len(source)), cname, flags))
+	defer i.region.Unmap(text)
+	return Value(lib.XJS_Eval(i.tls, i.ctx, text.At, lib.Tsize_t(len(source)), cname, flags))
 }
 
 // WriteModule returns the bytecode of a compiled module.
 func (i *Isolate) WriteModule(m Value) ([]byte, bool) {
-	size := i.tls.Alloc(16)
-	defer i.tls.Free(16)
+	size := i.pushResults()
+	defer i.popResults(size)
 	p := lib.XJS_WriteObject(i.tls, i.ctx, size, lib.TJSValue(m), lib.MJS_WRITE_OBJ_BYTECODE)
 	if p == 0 {
 		i.DropException()
 		return nil, false
 	}
 	defer i.freeBlock(p)
-	return append([]byte(nil), bytesAt(p, int(*ptrAt[lib.Tsize_t](size)))...), true
+	return append([]byte(nil), i.region.Bytes(p, int(*ptrAt[lib.Tsize_t](i, size)))...), true
 }
 
 // ReadModule loads bytecode from WriteModule in this process.
@@ -168,7 +165,7 @@ func (i *Isolate) ReadModule(code []byte) Value {
 		return Exception
 	}
 	defer i.freeBlock(p)
-	copy(bytesAt(p, len(code)), code)
+	copy(i.region.Bytes(p, len(code)), code)
 	m := Value(lib.XJS_ReadObject(i.tls, i.ctx, p, lib.Tsize_t(len(code)),
 		lib.MJS_READ_OBJ_BYTECODE))
 	if m.IsException() {
@@ -185,7 +182,7 @@ func (i *Isolate) ReadModule(code []byte) Value {
 // Evaluate links a module and runs its top level. The result is a promise, which is rejected if the
 // top level threw, or Exception if linking failed.
 func (i *Isolate) Evaluate(m Value) Value {
-	return Value(lib.XJS_EvalFunction(i.tls, i.ctx, lib.TJSValue(Dup(m))))
+	return Value(lib.XJS_EvalFunction(i.tls, i.ctx, lib.TJSValue(i.Dup(m))))
 }
 
 // Namespace returns the object with a module's exports.

@@ -2,11 +2,8 @@ package runtime
 
 import (
 	"bytes"
-	"unsafe"
 
 	lib "modernc.org/libquickjs"
-
-	"concordat/js-apps/runtime/cstack"
 )
 
 // The plain engine hashes without a key, so a JSON text can have names that all fall into one
@@ -32,7 +29,7 @@ const collidingNames = "too many names in this JSON text have the same hash"
 // needsNameCheck reports whether a text of this size must be tried first. Scripts with a limit of
 // steps go without, since the trial's allocations would make the builds count differently.
 func (i *Isolate) needsNameCheck(textBytes int) bool {
-	return !cstack.Rewritten && i.run.maxSteps == 0 && textBytes > maxUncheckedNames*minNameBytes
+	return Form() == PlainForm && i.run.maxSteps == 0 && textBytes > maxUncheckedNames*minNameBytes
 }
 
 // withCheckedNames returns what parse makes of a JSON text. It throws a RangeError instead if the
@@ -121,8 +118,8 @@ func (t *nameTrial) addName(token []byte) bool {
 	if !i.defineProperty(*obj, atom, Undefined, Plain) {
 		return false
 	}
-	shape := ptrAt[lib.TJSObject](obj.ptr()).Fshape
-	t.probesLeft -= propertyBucketLen(shape, atom) +
+	shape := ptrAt[lib.TJSObject](i, obj.ptr()).Fshape
+	t.probesLeft -= i.propertyBucketLen(shape, atom) +
 		pointerProbe*(i.atomBucketLen(atom)+i.shapeBucketLen(shape))
 	if t.probesLeft < 0 {
 		i.Throw(RangeError, collidingNames)
@@ -148,32 +145,34 @@ func (i *Isolate) atomBucketLen(atom lib.TJSAtom) (n int) {
 	if atom&lib.MJS_ATOM_TAG_INT != 0 {
 		return 0
 	}
-	rt := ptrAt[lib.TJSRuntime](i.rt)
-	atoms := unsafe.Slice(ptrAt[uintptr](rt.Fatom_array), rt.Fatom_size)
-	buckets := unsafe.Slice(ptrAt[uint32](rt.Fatom_hash), rt.Fatom_hash_size)
-	hash := ptrAt[lib.TJSString](atoms[atom]).F__ccgo4 & atomHashMask
-	for at := buckets[int(hash)%len(buckets)]; at != 0; n++ {
-		at = ptrAt[lib.TJSString](atoms[at]).Fhash_next
+	atoms := ptrAt[lib.TJSRuntime](i, i.rt).Fatom_array
+	text := func(atom lib.TJSAtom) lib.TJSString {
+		return *ptrAt[lib.TJSString](i, *ptrAt[uintptr](i, atoms+8*uintptr(atom)))
+	}
+	buckets := ptrAt[lib.TJSRuntime](i, i.rt).Fatom_hash
+	bucket := text(atom).F__ccgo4 & atomHashMask % uint32(ptrAt[lib.TJSRuntime](i, i.rt).Fatom_hash_size)
+	for at := *ptrAt[uint32](i, buckets+4*uintptr(bucket)); at != 0; n++ {
+		at = text(at).Fhash_next
 	}
 	return n
 }
 
 // shapeBucketLen returns the number of shapes in the bucket of one.
 func (i *Isolate) shapeBucketLen(shape uintptr) (n int) {
-	rt := ptrAt[lib.TJSRuntime](i.rt)
-	buckets := unsafe.Slice(ptrAt[uintptr](rt.Fshape_hash), rt.Fshape_hash_size)
-	hash := ptrAt[lib.TJSShape](shape).Fhash
-	for at := buckets[hash>>(32-rt.Fshape_hash_bits)]; at != 0; n++ {
-		at = ptrAt[lib.TJSShape](at).Fshape_hash_next
+	buckets := ptrAt[lib.TJSRuntime](i, i.rt).Fshape_hash
+	bits := ptrAt[lib.TJSRuntime](i, i.rt).Fshape_hash_bits
+	bucket := ptrAt[lib.TJSShape](i, shape).Fhash >> (32 - bits)
+	for at := *ptrAt[uintptr](i, buckets+8*uintptr(bucket)); at != 0; n++ {
+		at = ptrAt[lib.TJSShape](i, at).Fshape_hash_next
 	}
 	return n
 }
 
 // propertyBucketLen returns the number of a shape's properties in the bucket of an atom.
-func propertyBucketLen(shape uintptr, atom lib.TJSAtom) (n int) {
-	mask := ptrAt[lib.TJSShape](shape).Fprop_hash_mask
-	for at := *ptrAt[uint32](shape + shapeBytes + 4*uintptr(atom&mask)); at != 0; n++ {
-		at = *shapeProperty(shape, int(at-1)) & propertyNextMask
+func (i *Isolate) propertyBucketLen(shape uintptr, atom lib.TJSAtom) (n int) {
+	mask := ptrAt[lib.TJSShape](i, shape).Fprop_hash_mask
+	for at := *ptrAt[uint32](i, shape+shapeBytes+4*uintptr(atom&mask)); at != 0; n++ {
+		at = i.shapeProperty(shape, int(at-1)) & propertyNextMask
 	}
 	return n
 }

@@ -7,7 +7,6 @@ import (
 
 	lib "modernc.org/libquickjs"
 
-	"concordat/js-apps/runtime/cstack"
 	"concordat/tests/fixture"
 )
 
@@ -54,20 +53,20 @@ func collidingTexts() map[string]string {
 
 // longestBucket looks at the atoms, the shapes, and the properties of one object.
 func longestBucket(i *Isolate, obj Value) (longest int) {
-	rt := ptrAt[lib.TJSRuntime](i.rt)
+	rt := *ptrAt[lib.TJSRuntime](i, i.rt)
 	for k := range uintptr(rt.Fatom_hash_size) {
-		if first := *ptrAt[uint32](rt.Fatom_hash + 4*k); first != 0 {
+		if first := *ptrAt[uint32](i, rt.Fatom_hash+4*k); first != 0 {
 			longest = max(longest, i.atomBucketLen(first))
 		}
 	}
 	for k := range uintptr(rt.Fshape_hash_size) {
-		if first := *ptrAt[uintptr](rt.Fshape_hash + 8*k); first != 0 {
+		if first := *ptrAt[uintptr](i, rt.Fshape_hash+8*k); first != 0 {
 			longest = max(longest, i.shapeBucketLen(first))
 		}
 	}
-	shape := ptrAt[lib.TJSObject](obj.ptr()).Fshape
-	for bucket := range ptrAt[lib.TJSShape](shape).Fprop_hash_mask + 1 {
-		longest = max(longest, propertyBucketLen(shape, bucket))
+	shape := ptrAt[lib.TJSObject](i, obj.ptr()).Fshape
+	for bucket := range ptrAt[lib.TJSShape](i, shape).Fprop_hash_mask + 1 {
+		longest = max(longest, i.propertyBucketLen(shape, bucket))
 	}
 	return longest
 }
@@ -95,7 +94,7 @@ func TestCollidingNames(t *testing.T) {
 	for name, text := range collidingTexts() {
 		parseBothWays(t, text, func(i *Isolate, v Value, thrown string) {
 			switch {
-			case !cstack.Rewritten:
+			case Form() == PlainForm:
 				fixture.Equal(t, thrown, "RangeError: "+collidingNames, name)
 			case name == "invalid":
 				fixture.Contains(t, thrown, "SyntaxError")

@@ -1,12 +1,12 @@
 package runtime
 
 import (
-	"unsafe"
+	_ "unsafe" // for go:linkname
 
 	"modernc.org/libc"
 	lib "modernc.org/libquickjs"
 
-	"concordat/js-apps/runtime/cstack"
+	"concordat/js-apps/runtime/region"
 )
 
 // Some built-in functions get a check that QuickJS lacks. They are replaced in the engine's lists,
@@ -40,9 +40,6 @@ type (
 		argv, done uintptr, magic int32) lib.TJSValue
 )
 
-// replacements keeps the new functions from the collector, which cannot see the engine's lists.
-var replacements []any
-
 func init() {
 	replaceNative(helperFuncs[:], "next", withStackCheck)
 	replaceNative(helperFuncs[:], "return", withStackCheck)
@@ -58,28 +55,26 @@ func init() {
 func replaceNative[F nativeFunc | iteratorFunc](list []lib.TJSCFunctionListEntry, name string,
 	wrap func(F) F) {
 	for k := range list {
-		if list[k].Fname == 0 || goString(list[k].Fname) != name {
+		if list[k].Fname == 0 || region.ReadConstantText(list[k].Fname) != name {
 			continue
 		}
 		pointer := &list[k].Fu.Ffunc1.Fcfunc.Fgeneric
-		f := wrap(*(*F)(unsafe.Pointer(pointer)))
-		replacements = append(replacements, f)
-		*pointer = funcPointer(f)
+		*pointer = region.FuncPointer(wrap(region.Func[F](*pointer)))
 		return
 	}
 	panic("the JavaScript engine has no built-in function " + name + " in the expected list")
 }
 
-var boundedProxy = withBoundedTarget(newProxy)
+var boundedProxy = region.FuncPointer(withBoundedTarget(newProxy))
 
 // replaceProxy replaces the function of the constructor Proxy, which is in no list.
 func (i *Isolate) replaceProxy() {
-	global := Value(ptrAt[lib.TJSContext](i.ctx).Fglobal_obj)
+	global := Value(ptrAt[lib.TJSContext](i, i.ctx).Fglobal_obj)
 	proxy := Value(lib.XJS_GetPropertyInternal(i.tls, i.ctx, lib.TJSValue(global),
 		lib.TJSAtom(lib.EJS_ATOM_Proxy), lib.TJSValue(global), 0))
 	defer i.Free(proxy)
-	union := &ptrAt[lib.TJSObject](proxy.ptr()).Fu
-	unsafe.SliceData(union.Fcfunc[:]).Fc_function.Fgeneric = funcPointer(boundedProxy)
+	const realmBytes = 8 // they precede the function
+	*ptrAt[uintptr](i, proxy.ptr()+unionOffset+realmBytes) = boundedProxy
 }
 
 // withBoundedThis is for bind, and withBoundedTarget for proxies. instanceof and the search for a
@@ -88,8 +83,9 @@ func (i *Isolate) replaceProxy() {
 func withBoundedThis(bind nativeFunc) nativeFunc {
 	return func(tls *libc.TLS, ctx uintptr, this lib.TJSValue, argc int32,
 		argv uintptr) lib.TJSValue {
-		if isChainFull(Value(this)) {
-			return contextIsolate(ctx).throwOverflow()
+		i := isolateOf(tls)
+		if i.isChainFull(Value(this)) {
+			return i.throwOverflow()
 		}
 		return bind(tls, ctx, this, argc, argv)
 	}
@@ -98,24 +94,25 @@ func withBoundedThis(bind nativeFunc) nativeFunc {
 func withBoundedTarget(makeProxy nativeFunc) nativeFunc {
 	return func(tls *libc.TLS, ctx uintptr, this lib.TJSValue, argc int32,
 		argv uintptr) lib.TJSValue {
-		if isChainFull(*ptrAt[Value](argv)) { // the engine pads the arguments
-			return contextIsolate(ctx).throwOverflow()
+		i := isolateOf(tls)
+		if i.isChainFull(*ptrAt[Value](i, argv)) { // the engine pads the arguments
+			return i.throwOverflow()
 		}
 		return makeProxy(tls, ctx, this, argc, argv)
 	}
 }
 
 // isChainFull reports whether f begins with maxFrames bound functions and proxies of functions.
-func isChainFull(f Value) bool {
+func (i *Isolate) isChainFull(f Value) bool {
 	for range maxFrames {
 		if !f.IsObject() {
 			return false
 		}
-		switch class := ptrAt[lib.TJSObject](f.ptr()).Fclass_id; {
+		switch class := ptrAt[lib.TJSObject](i, f.ptr()).Fclass_id; {
 		case class == lib.EJS_CLASS_BOUND_FUNCTION:
-			f = Value(ptrAt[lib.TJSBoundFunction](*opaquePtr(f)).Ffunc_obj)
-		case class == lib.EJS_CLASS_PROXY && ptrAt[lib.TJSProxyData](*opaquePtr(f)).Fis_func != 0:
-			f = Value(ptrAt[lib.TJSProxyData](*opaquePtr(f)).Ftarget)
+			f = Value(ptrAt[lib.TJSBoundFunction](i, i.opaque(f)).Ffunc_obj)
+		case class == lib.EJS_CLASS_PROXY && ptrAt[lib.TJSProxyData](i, i.opaque(f)).Fis_func != 0:
+			f = Value(ptrAt[lib.TJSProxyData](i, i.opaque(f)).Ftarget)
 		default:
 			return false
 		}
@@ -134,10 +131,10 @@ func (i *Isolate) throwOverflow() lib.TJSValue {
 func withStackCheck(next iteratorFunc) iteratorFunc {
 	return func(tls *libc.TLS, ctx uintptr, this lib.TJSValue, argc int32, argv, done uintptr,
 		magic int32) lib.TJSValue {
-		i := contextIsolate(ctx)
-		depth := cstack.Depth(tls)
+		i := isolateOf(tls)
+		depth := i.region.Depth()
 		if depth >= i.stack.limit {
-			*ptrAt[int32](done) = 0
+			*ptrAt[int32](i, done) = 0
 			return i.throwOverflow()
 		}
 		i.meterStack(depth)
@@ -149,8 +146,9 @@ func withStackCheck(next iteratorFunc) iteratorFunc {
 func withNameCheck(parse nativeFunc) nativeFunc {
 	return func(tls *libc.TLS, ctx uintptr, this lib.TJSValue, argc int32,
 		argv uintptr) lib.TJSValue {
-		i, source := contextIsolate(ctx), *ptrAt[Value](argv)
-		if !source.IsString() || !i.needsNameCheck(stringLen(source)) {
+		i := isolateOf(tls)
+		source := *ptrAt[Value](i, argv)
+		if !source.IsString() || !i.needsNameCheck(i.stringLen(source)) {
 			return parse(tls, ctx, this, argc, argv)
 		}
 		result := Exception

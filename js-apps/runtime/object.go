@@ -28,8 +28,7 @@ func (n Name) String() string { return names[n] }
 func (i *Isolate) internNames() {
 	i.atoms = make([]lib.TJSAtom, len(names))
 	for k, text := range names {
-		n := copy(i.scratch.mem, text)
-		i.atoms[k] = lib.XJS_NewAtomLen(i.tls, i.ctx, i.scratch.base, lib.Tsize_t(n))
+		i.atoms[k] = lib.XJS_NewAtomLen(i.tls, i.ctx, toScratch(i, text), lib.Tsize_t(len(text)))
 	}
 }
 
@@ -176,20 +175,20 @@ func (i *Isolate) Index(array Value, n int) Value {
 // it returns false. visit must free the value, which is Exception if reading it threw. Each returns
 // false when an exception is pending.
 func (i *Isolate) ForEachProperty(obj Value, visit func(name string, v Value) bool) bool {
-	out := i.tls.Alloc(16)
-	defer i.tls.Free(16)
+	out := i.pushResults()
+	defer i.popResults(out)
 	const which = lib.MJS_GPN_STRING_MASK | lib.MJS_GPN_ENUM_ONLY
 	if lib.XJS_GetOwnPropertyNames(i.tls, i.ctx, out, out+8, lib.TJSValue(obj), which) < 0 {
 		return false
 	}
-	tab, n := *ptrAt[uintptr](out), *ptrAt[uint32](out + 8)
+	tab, n := *ptrAt[uintptr](i, out), *ptrAt[uint32](i, out+8)
 	defer func() {
 		if !i.IsDead() {
 			lib.XJS_FreePropertyEnum(i.tls, i.ctx, tab, n)
 		}
 	}()
-	for k := range uintptr(n) {
-		atom := ptrAt[lib.TJSPropertyEnum](tab + 8*k).Fatom
+	for k := range int(n) { // each call of the engine counts towards a test of the time
+		atom := sliceAt[lib.TJSPropertyEnum](i, tab, int(n))[k].Fatom
 		name, ok := i.atomText(atom)
 		if !ok {
 			return false
@@ -214,14 +213,10 @@ func (i *Isolate) atomText(atom lib.TJSAtom) (string, bool) {
 
 // Call calls fn. Arguments stay the caller's.
 func (i *Isolate) Call(fn, this Value, args ...Value) Value {
-	n := 16 * max(len(args), 1)
-	argv := i.tls.Alloc(n)
-	defer i.tls.Free(n)
-	for k, a := range args {
-		*ptrAt[Value](argv + uintptr(16*k)) = a
-	}
+	argv := i.pushValues(args)
+	defer i.region.PopFrame(argv)
 	return Value(lib.XJS_Call(i.tls, i.ctx, lib.TJSValue(fn), lib.TJSValue(this),
-		int32(len(args)), argv))
+		int32(len(args)), argv.At))
 }
 
 // maxRetainedValues is the number of values that Retain can store.

@@ -10,17 +10,17 @@ func (i *Isolate) IsDate(v Value) bool {
 
 // ToFloat converts to a number; !ok means that an exception is pending.
 func (i *Isolate) ToFloat(v Value) (f float64, ok bool) {
-	p := i.tls.Alloc(16)
-	defer i.tls.Free(16)
+	p := i.pushResults()
+	defer i.popResults(p)
 	ok = lib.XJS_ToFloat64(i.tls, i.ctx, p, lib.TJSValue(v)) == 0
-	return *ptrAt[float64](p), ok
+	return *ptrAt[float64](i, p), ok
 }
 
 // ToPrimitive is ECMAScript's conversion without a hint, which the engine does not export. v stays
 // the caller's.
 func (i *Isolate) ToPrimitive(v Value) Value {
 	if !v.IsObject() {
-		return Dup(v)
+		return i.Dup(v)
 	}
 	exotic := Value(lib.XJS_GetPropertyInternal(i.tls, i.ctx, lib.TJSValue(v),
 		lib.TJSAtom(lib.EJS_ATOM_Symbol_toPrimitive), lib.TJSValue(v), 0))

@@ -1,12 +1,12 @@
 package runtime
 
 import (
-	"unsafe"
+	_ "unsafe" // for go:linkname
 
 	"modernc.org/libc"
 	lib "modernc.org/libquickjs"
 
-	"concordat/js-apps/runtime/cstack"
+	"concordat/js-apps/runtime/region"
 )
 
 // The engine limits its stack by the number of frames. But a script chooses how large they are,
@@ -27,6 +27,8 @@ const (
 	maxBytesBetweenPolls = 4 << 20
 	// maxUncheckedFrames is how far recursions that the engine does not check can go beyond it.
 	maxUncheckedFrames = 1000
+	// stackSlack is what each stack may take beyond frameBytes for each frame.
+	stackSlack = 8 << 20
 	// maxFrameBytesPerSourceByte bounds the frames of code that is only known by its length.
 	maxFrameBytesPerSourceByte = 32
 )
@@ -53,14 +55,29 @@ func stackBytesToFrames(bytes uint64) int {
 // setStackLimit sets the limit, and begins a new interval of steps.
 func (i *Isolate) setStackLimit(frames int) {
 	i.stack.limit, i.stack.overflowing, i.stack.deferredSteps = frames, false, 0
-	ptrAt[lib.TJSRuntime](i.rt).Fstack_size = uint64(frames)
+	ptrAt[lib.TJSRuntime](i, i.rt).Fstack_size = uint64(frames)
 	i.schedulePoll(stepsPerPoll)
+}
+
+// maxStackBytes bounds the C stack, and the goroutine's, whatever the engine does to its own limit.
+func (i *Isolate) maxStackBytes() int {
+	return (i.stack.limit+maxUncheckedFrames)*frameBytes + stackSlack
+}
+
+// mayUseStack reports whether one of the stacks may have so many bytes. It also tells the meter,
+// since a damaged engine need not poll.
+func (i *Isolate) mayUseStack(bytes int) bool {
+	if bytes > stackSlack && !i.meterStack((bytes-stackSlack)/frameBytes) &&
+		int64(bytes) > i.metering.granted+stackSlack {
+		i.end(ErrOutOfHeap)
+	}
+	return bytes <= i.maxStackBytes()
 }
 
 // checkStack returns the number of frames in use, extra ones included, and makes the engine's next
 // call overflow if those exceed the limit.
 func (i *Isolate) checkStack() int {
-	s, depth := &i.stack, cstack.Depth(i.tls)
+	s, depth := &i.stack, i.region.Depth()
 	if depth > s.limit+maxUncheckedFrames {
 		i.end(ErrOutOfStack)
 	}
@@ -74,7 +91,7 @@ func (i *Isolate) checkStack() int {
 		limit = 1
 		i.run.usage.Aborted = true // earlier releases went on here, and their verdicts must stand
 	}
-	ptrAt[lib.TJSRuntime](i.rt).Fstack_size = uint64(limit)
+	ptrAt[lib.TJSRuntime](i, i.rt).Fstack_size = uint64(limit)
 	return depth + extra
 }
 
@@ -82,12 +99,16 @@ func (i *Isolate) checkStack() int {
 // classes, have their variables in the heap.
 func (i *Isolate) countExtraFrames() (extra int) {
 	const plainFunction = lib.EJS_CLASS_BYTECODE_FUNCTION
-	for at := ptrAt[lib.TJSRuntime](i.rt).Fcurrent_stack_frame; at != 0; {
-		frame := ptrAt[lib.TJSStackFrame](at)
+	left := i.region.Depth() // each call has a frame
+	for at := ptrAt[lib.TJSRuntime](i, i.rt).Fcurrent_stack_frame; at != 0; left-- {
+		if left < 0 {
+			i.region.Halt(region.Damaged)
+		}
+		frame := *ptrAt[lib.TJSStackFrame](i, at)
 		f := Value(frame.Fcur_func)
-		if f.IsObject() && ptrAt[lib.TJSObject](f.ptr()).Fclass_id == plainFunction {
-			code := ptrAt[lib.TJSFunctionBytecode](*opaquePtr(f))
-			extra += variableBytes(code) / bytesPerExtraFrame
+		if f.IsObject() && ptrAt[lib.TJSObject](i, f.ptr()).Fclass_id == plainFunction {
+			code := *ptrAt[lib.TJSFunctionBytecode](i, i.opaque(f))
+			extra += variableBytes(&code) / bytesPerExtraFrame
 		}
 		at = frame.Fprev_frame
 	}
@@ -97,7 +118,7 @@ func (i *Isolate) countExtraFrames() (extra int) {
 // variableBytes returns what a call of a function takes of the stack, beside the engine's frame.
 func variableBytes(b *lib.TJSFunctionBytecode) int {
 	values := int(b.Farg_count) + int(b.Fvar_count) + int(b.Fstack_size)
-	return values*int(valueBytes) + int(b.Fvar_ref_count)*int(unsafe.Sizeof(uintptr(0)))
+	return values*valueBytes + int(b.Fvar_ref_count)*int(sizeOf[uintptr]())
 }
 
 // schedulePoll makes the engine poll after so many steps, or earlier if the stack needs that. The
@@ -111,12 +132,12 @@ func (i *Isolate) schedulePoll(steps int32) {
 		interval = min(steps, int32(max(maxBytesBetweenPolls/s.largestFrame, 1)))
 	}
 	i.stack.deferredSteps += steps - interval
-	ptrAt[lib.TJSContext](i.ctx).Finterrupt_counter = interval
+	ptrAt[lib.TJSContext](i, i.ctx).Finterrupt_counter = interval
 }
 
 // advancePoll brings the next poll forward, after a change of what schedulePoll depends on.
 func (i *Isolate) advancePoll() {
-	i.schedulePoll(ptrAt[lib.TJSContext](i.ctx).Finterrupt_counter)
+	i.schedulePoll(ptrAt[lib.TJSContext](i, i.ctx).Finterrupt_counter)
 }
 
 // noteFrame records that there is a function with variables of up to so many bytes.
@@ -127,16 +148,18 @@ func (i *Isolate) noteFrame(bytes int) {
 	}
 }
 
-// noteFrames records the functions of newly compiled code: a module, or a script.
+// noteFrames records the functions of newly compiled code: a module, or a script. Damaged code
+// may contain itself, so the walk has the limits of time and stack.
 func (i *Isolate) noteFrames(code Value) {
+	i.region.CheckDepth()
 	switch code.tag() {
 	case lib.EJS_TAG_MODULE:
-		i.noteFrames(Value(ptrAt[lib.TJSModuleDef](code.ptr()).Ffunc_obj))
+		i.noteFrames(Value(ptrAt[lib.TJSModuleDef](i, code.ptr()).Ffunc_obj))
 	case lib.EJS_TAG_FUNCTION_BYTECODE:
-		b := ptrAt[lib.TJSFunctionBytecode](code.ptr())
-		i.noteFrame(variableBytes(b))
-		for _, constant := range unsafe.Slice(ptrAt[Value](b.Fcpool), b.Fcpool_count) {
-			i.noteFrames(constant)
+		b := *ptrAt[lib.TJSFunctionBytecode](i, code.ptr())
+		i.noteFrame(variableBytes(&b))
+		for k := range b.Fcpool_count {
+			i.noteFrames(sliceAt[Value](i, b.Fcpool, int(b.Fcpool_count))[k])
 		}
 	}
 }
@@ -152,18 +175,21 @@ func compileAndRun(tls *libc.TLS, ctx uintptr, this lib.TJSValue, source uintptr
 func callBound(tls *libc.TLS, ctx uintptr, f, this lib.TJSValue, argc int32, argv uintptr,
 	flags int32) lib.TJSValue
 
+var (
+	evalPointer      = region.FuncPointer(engineEval)
+	callBoundPointer = region.FuncPointer(engineCallBound)
+)
+
 // watchFrames puts the host before the two places at which large frames come about.
 func (i *Isolate) watchFrames() {
-	ptrAt[lib.TJSContext](i.ctx).Feval_internal = funcPointer(engineEval)
-	rt := ptrAt[lib.TJSRuntime](i.rt)
-	classes := unsafe.Slice(ptrAt[lib.TJSClass](rt.Fclass_array), rt.Fclass_count)
-	classes[lib.EJS_CLASS_BOUND_FUNCTION].Fcall = funcPointer(engineCallBound)
+	ptrAt[lib.TJSContext](i, i.ctx).Feval_internal = evalPointer
+	ptrAt[lib.TJSClass](i, i.classAt(lib.EJS_CLASS_BOUND_FUNCTION)).Fcall = callBoundPointer
 }
 
 // engineEval compiles all source: modules, eval and new Function.
 func engineEval(tls *libc.TLS, ctx uintptr, this lib.TJSValue, source uintptr,
 	length lib.Tsize_t, name uintptr, flags, scope int32) lib.TJSValue {
-	i := contextIsolate(ctx)
+	i := isolateOf(tls)
 	if flags&lib.MJS_EVAL_TYPE_MASK == lib.MJS_EVAL_TYPE_DIRECT {
 		// This code needs its caller's scope, so the engine must run it as soon as it is compiled.
 		i.noteFrame(int(min(length, maxBytesBetweenPolls)) * maxFrameBytesPerSourceByte)
@@ -181,12 +207,12 @@ func engineEval(tls *libc.TLS, ctx uintptr, this lib.TJSValue, source uintptr,
 // engineCallBound calls a bound function, whose arguments the engine copies to its stack.
 func engineCallBound(tls *libc.TLS, ctx uintptr, f, this lib.TJSValue, argc int32, argv uintptr,
 	flags int32) lib.TJSValue {
-	values := int(ptrAt[lib.TJSBoundFunction](*opaquePtr(Value(f))).Fargc) + int(argc)
-	extra := values * int(valueBytes) / bytesPerExtraFrame
-	if extra == 0 {
+	i := isolateOf(tls)
+	values := int(ptrAt[lib.TJSBoundFunction](i, i.opaque(Value(f))).Fargc) + int(argc)
+	extra := values * valueBytes / bytesPerExtraFrame
+	if extra <= 0 {
 		return callBound(tls, ctx, f, this, argc, argv, flags)
 	}
-	i := contextIsolate(ctx)
 	i.addBoundFrames(extra)
 	result := callBound(tls, ctx, f, this, argc, argv, flags)
 	i.addBoundFrames(-extra)

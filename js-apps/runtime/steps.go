@@ -58,7 +58,7 @@ func (i *Isolate) StepsLeft() uint64 {
 func (i *Isolate) spendSteps(steps uint64) {
 	r := &i.run
 	if r.usage.Steps += steps; r.maxSteps != 0 && r.usage.Steps > r.maxSteps {
-		ptrAt[lib.TJSContext](i.ctx).Finterrupt_counter = 0
+		ptrAt[lib.TJSContext](i, i.ctx).Finterrupt_counter = 0
 	}
 }
 

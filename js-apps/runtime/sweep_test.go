@@ -12,7 +12,6 @@ import (
 
 	lib "modernc.org/libquickjs"
 
-	"concordat/js-apps/runtime/cstack"
 	"concordat/tests/fixture"
 )
 
@@ -104,8 +103,7 @@ func (s *sweep) try(c builtInCall, tighten func() Limits) (failure string) {
 	}
 	if err != nil { // to make the isolate anew would take a hundred times as long
 		failure = "ended: " + err.Error()
-		cstack.Close(i.tls)
-		i.tls, i.dead, i.stack.boundFrames = cstack.New(), false, 0
+		i.region.Halted, i.dead, i.stack.boundFrames = false, false, 0
 	}
 	i.Reset()
 	return failure

@@ -5,34 +5,60 @@ import (
 	"unicode/utf8"
 
 	lib "modernc.org/libquickjs"
+
+	"concordat/js-apps/runtime/region"
 )
 
 // scratchBytes is the size of an isolate's buffer for texts that the engine gets. Longer ones get
 // separate memory during the call.
 const scratchBytes = 64 << 10
 
+// scratchBuffer is that buffer, with the bytes that were used of it since the last reset.
+type scratchBuffer struct {
+	region.Span
+	used int
+}
+
+// writeCString writes a text and a NUL.
+func writeCString[T string | []byte](i *Isolate, p uintptr, text T) {
+	copy(i.region.Bytes(p, len(text)), text)
+	*ptrAt[byte](i, p+uintptr(len(text))) = 0
+}
+
+// toScratch returns the engine's pointer to a copy of a text that is shorter than scratchBytes.
+func toScratch[T string | []byte](i *Isolate, text T) uintptr {
+	i.scratch.used = max(i.scratch.used, len(text))
+	writeCString(i, i.scratch.At, text)
+	return i.scratch.At
+}
+
+// mapText copies a text and a NUL to a span of its own.
+func (i *Isolate) mapText(text []byte) (span region.Span, ok bool) {
+	if span, ok = i.region.Map(len(text) + 1); ok {
+		writeCString(i, span.At, text)
+	}
+	return span, ok
+}
+
 // withCString copies text and a NUL to memory that the engine can read, and calls use.
 func (i *Isolate) withCString(text []byte, use func(addr uintptr)) bool {
-	m := i.scratch
-	if len(text) >= scratchBytes {
-		var err error
-		if m, err = mapMemory(roundUp(len(text)+1, pageSize)); err != nil {
-			return false
-		}
-		defer m.unmap()
+	if len(text) < scratchBytes {
+		use(toScratch(i, text))
+		return true
 	}
-	copy(m.mem, text)
-	m.mem[len(text)] = 0
-	use(m.base)
-	return true
+	span, ok := i.mapText(text)
+	if ok {
+		defer i.region.Unmap(span)
+		use(span.At)
+	}
+	return ok
 }
 
 // String makes a string from UTF-8 text. Surrogates encoded as three bytes become lone surrogates.
 // Other invalid bytes become U+FFFD.
 func (i *Isolate) String(text string) Value {
 	if len(text) < scratchBytes {
-		n := copy(i.scratch.mem, text)
-		return Value(lib.XJS_NewStringLen(i.tls, i.ctx, i.scratch.base, lib.Tsize_t(n)))
+		return Value(lib.XJS_NewStringLen(i.tls, i.ctx, toScratch(i, text), lib.Tsize_t(len(text))))
 	}
 	return i.StringFromBytes([]byte(text))
 }
@@ -64,14 +90,14 @@ func (i *Isolate) AppendText(dst []byte, v Value) ([]byte, bool) {
 
 func (i *Isolate) appendText(dst []byte, v Value) ([]byte, bool) {
 	if v.tag() == lib.EJS_TAG_STRING {
-		return appendString(dst, v.ptr()), true
+		return i.appendString(dst, v.ptr()), true
 	}
 	s := Value(lib.XJS_ToString(i.tls, i.ctx, lib.TJSValue(v)))
 	if s.IsException() {
 		return dst, false
 	}
 	if s.tag() == lib.EJS_TAG_STRING {
-		dst = appendString(dst, s.ptr())
+		dst = i.appendString(dst, s.ptr())
 		i.Free(s)
 		return dst, true
 	}
@@ -83,20 +109,22 @@ func (i *Isolate) appendText(dst []byte, v Value) ([]byte, bool) {
 // withUTF8 makes the engine join and encode a string, which it may still have in pieces, and calls
 // use. After false an exception is pending.
 func (i *Isolate) withUTF8(s Value, use func(text []byte)) bool {
-	n := i.tls.Alloc(16)
+	n := i.pushResults()
 	p := lib.XJS_ToCStringLen2(i.tls, i.ctx, n, lib.TJSValue(s), 0)
-	size := int(*ptrAt[lib.Tsize_t](n))
-	i.tls.Free(16)
+	size := int(*ptrAt[lib.Tsize_t](i, n))
+	i.popResults(n)
 	if p == 0 {
 		return false
 	}
-	use(bytesAt(p, size))
+	views := i.region.Views()
+	use(i.region.View(p, size))
+	i.region.EndViews(views)
 	lib.XJS_FreeCString(i.tls, i.ctx, p)
 	return true
 }
 
 // stringLen returns the length of a string, flat or in pieces.
-func stringLen(s Value) int { return int(*ptrAt[uint32](s.ptr()) & stringLength) }
+func (i *Isolate) stringLen(s Value) int { return int(*ptrAt[uint32](i, s.ptr()) & stringLength) }
 
 // Layout of the engine's strings.
 const (
@@ -106,13 +134,13 @@ const (
 )
 
 // appendString reads a flat string without the engine's intermediate copy.
-func appendString(dst []byte, p uintptr) []byte {
-	head := *ptrAt[uint32](p)
+func (i *Isolate) appendString(dst []byte, p uintptr) []byte {
+	head := *ptrAt[uint32](i, p)
 	n := int(head & stringLength)
 	if head&stringWide == 0 {
-		return appendLatin1(dst, bytesAt(p+stringData, n))
+		return appendLatin1(dst, i.region.Bytes(p+stringData, n))
 	}
-	return appendUTF16(dst, p+stringData, n)
+	return appendUTF16(dst, sliceAt[uint16](i, p+stringData, n))
 }
 
 func appendLatin1(dst, src []byte) []byte {
@@ -131,15 +159,15 @@ func appendLatin1(dst, src []byte) []byte {
 	return dst
 }
 
-func appendUTF16(dst []byte, p uintptr, n int) []byte {
-	for k := 0; k < n; k++ {
-		u := *ptrAt[uint16](p + uintptr(2*k))
+func appendUTF16(dst []byte, units []uint16) []byte {
+	for k := 0; k < len(units); k++ {
+		u := units[k]
 		switch {
 		case u < utf8.RuneSelf:
 			dst = append(dst, byte(u))
-		case u>>10 == 0xD800>>10 && k+1 < n && *ptrAt[uint16](p + uintptr(2*k+2))>>10 == 0xDC00>>10:
+		case u>>10 == 0xD800>>10 && k+1 < len(units) && units[k+1]>>10 == 0xDC00>>10:
 			k++
-			low := *ptrAt[uint16](p + uintptr(2*k))
+			low := units[k]
 			dst = utf8.AppendRune(dst, 0x10000+rune(u-0xD800)<<10+rune(low-0xDC00))
 		case u>>11 == 0xD800>>11: // utf8.AppendRune would replace it
 			dst = append(dst, 0xE0|byte(u>>12), 0x80|byte(u>>6)&0xBF, 0x80|byte(u)&0xBF)
@@ -186,9 +214,7 @@ func (i *Isolate) parseUncheckedJSON(text []byte, name string) Value {
 func (i *Isolate) newCString(text string) uintptr {
 	p := lib.Xjs_malloc(i.tls, i.ctx, lib.Tsize_t(len(text)+1))
 	if p != 0 {
-		mem := bytesAt(p, len(text)+1)
-		copy(mem, text)
-		mem[len(text)] = 0
+		writeCString(i, p, text)
 	}
 	return p
 }

@@ -3,6 +3,8 @@ package runtime
 import (
 	"modernc.org/libc"
 	lib "modernc.org/libquickjs"
+
+	"concordat/js-apps/runtime/region"
 )
 
 // ErrorClass is one of the engine's error constructors.
@@ -18,7 +20,7 @@ const (
 )
 
 // formatText is the C format "%s", so that a message is never used as a format.
-var formatText = static.allocCString("%s")
+var formatText = region.ConstantText("%s")
 
 // Throw makes an error and sets it as the pending exception. The engine keeps at most 255 bytes of
 // the message, as CCF's does.
@@ -26,11 +28,9 @@ func (i *Isolate) Throw(class ErrorClass, message string) Value {
 	if len(message) >= scratchBytes {
 		message = message[:scratchBytes-1]
 	}
-	n := copy(i.scratch.mem, message)
-	i.scratch.mem[n] = 0
-	bp := i.tls.Alloc(16)
-	defer i.tls.Free(16)
-	args := libc.VaList(bp, i.scratch.base)
+	text, args := toScratch(i, message), i.pushResults()
+	defer i.popResults(args)
+	*ptrAt[uintptr](i, args) = text
 	var throw func(*libc.TLS, uintptr, uintptr, uintptr) lib.TJSValue
 	switch class {
 	case TypeError:

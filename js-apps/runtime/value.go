@@ -87,9 +87,9 @@ func (v Value) EngineInt() (int32, bool) {
 func (v Value) isUnset() bool { return v.tag() == lib.EJS_TAG_UNINITIALIZED }
 
 // Dup adds a count.
-func Dup(v Value) Value {
+func (i *Isolate) Dup(v Value) Value {
 	if v.isRefCounted() {
-		*ptrAt[int32](v.ptr() - 4)++
+		*ptrAt[int32](i, v.ptr()-4)++
 	}
 	return v
 }
@@ -100,8 +100,8 @@ func (i *Isolate) Free(v Value) {
 	if !v.isRefCounted() {
 		return
 	}
-	if count := ptrAt[int32](v.ptr() - 4); *count > 1 {
-		*count--
+	if count := v.ptr() - 4; *ptrAt[int32](i, count) > 1 {
+		*ptrAt[int32](i, count)--
 		return
 	}
 	if !i.IsDead() {
@@ -170,10 +170,10 @@ func (i *Isolate) ToInt64(v Value) (n int64, ok bool) {
 	if n, ok := v.EngineInt(); ok {
 		return int64(n), true
 	}
-	p := i.tls.Alloc(16)
-	defer i.tls.Free(16)
+	p := i.pushResults()
+	defer i.popResults(p)
 	ok = lib.XJS_ToInt64(i.tls, i.ctx, p, lib.TJSValue(v)) == 0
-	return *ptrAt[int64](p), ok
+	return *ptrAt[int64](i, p), ok
 }
 
 // ToInt32 converts modulo 2^32; !ok means that an exception is pending.
@@ -181,8 +181,8 @@ func (i *Isolate) ToInt32(v Value) (n int32, ok bool) {
 	if n, ok := v.EngineInt(); ok {
 		return n, true
 	}
-	p := i.tls.Alloc(16)
-	defer i.tls.Free(16)
+	p := i.pushResults()
+	defer i.popResults(p)
 	ok = lib.XJS_ToInt32(i.tls, i.ctx, p, lib.TJSValue(v)) == 0
-	return *ptrAt[int32](p), ok
+	return *ptrAt[int32](i, p), ok
 }

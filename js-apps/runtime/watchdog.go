@@ -7,7 +7,6 @@ import (
 
 	lib "modernc.org/libquickjs"
 
-	"concordat/js-apps/runtime/cstack"
 	"concordat/ledger/base/clock"
 )
 
@@ -94,6 +93,9 @@ func (w *watchdog) setTimer(now, firesAt time.Duration) {
 	w.timer.Reset(firesAt - now)
 }
 
+// counterOffset is where a context has the number of steps until its next poll.
+var counterOffset = offsetOf[lib.TJSContext]("Finterrupt_counter")
+
 func (w *watchdog) onTimer() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -109,9 +111,9 @@ func (w *watchdog) onTimer() {
 	}
 	w.interrupts++
 	late := now - w.deadline
-	if cstack.Rewritten {
+	if Form() != PlainForm {
 		graceOver := late > loadGrace || late > haltGrace && w.loading.Load() == 0
-		cstack.RequestHalt(w.isolate.tls, graceOver && w.interrupts > minInterruptsBeforeHalt)
+		w.isolate.region.RequestHalt(graceOver && w.interrupts > minInterruptsBeforeHalt)
 	} else if late > revokeGrace && w.interrupts > minInterruptsBeforeRevoke {
 		revoked := w.tryRevoke()
 		if revoked {
@@ -119,7 +121,7 @@ func (w *watchdog) onTimer() {
 		}
 	}
 	w.overdue.Store(true)
-	ptrAt[lib.TJSContext](w.isolate.ctx).Finterrupt_counter = 0
+	w.isolate.region.ClearCounter(w.isolate.ctx + counterOffset)
 	w.setTimer(now, now+interruptInterval)
 }
 
@@ -145,7 +147,7 @@ func (w *watchdog) acknowledge() {
 // forgetInterrupts also withdraws a request to halt. The caller holds mu.
 func (w *watchdog) forgetInterrupts() {
 	if w.isolate != nil && w.interrupts > minInterruptsBeforeHalt {
-		cstack.RequestHalt(w.isolate.tls, false)
+		w.isolate.region.RequestHalt(false)
 	}
 	w.interrupts = 0
 }
@@ -170,8 +172,9 @@ func (w *watchdog) stopTimer() {
 }
 
 // HaltsWithoutFault reports whether every script can be stopped by a panic of Go, as an enclave
-// needs: there a fault cannot be recovered. That is so if the program has the rewritten engine.
-func HaltsWithoutFault() bool { return cstack.Rewritten }
+// needs: there a fault cannot be recovered. That is so only in the masked form. In the wide one,
+// a script that has damaged its engine can cause a fault.
+func HaltsWithoutFault() bool { return Form() == MaskedForm }
 
 // PinMemory keeps the watchdog from revoking the memory of an overdue script, until UnpinMemory.
 // Host functions call it before they pass that memory to code with locks, since a fault would leave

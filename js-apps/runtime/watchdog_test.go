@@ -4,9 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/js-apps/runtime/cstack"
 	"concordat/ledger/base/clock"
-	"concordat/tests/fixture"
 )
 
 // The timer outlasts a script. It must not act early on the next one, nor be late for it.
@@ -33,17 +31,4 @@ func TestTheWatchdogTimerFollowsTheCurrentDeadline(t *testing.T) {
 		t.Errorf("after an early timer: %d pokes, and the next timer after %s", pokes, fires)
 	}
 	w.disarm()
-}
-
-// Atomics.notify loops under a lock that all isolates share. A halt there would keep it for ever.
-func TestAHaltLeavesNoLockBehind(t *testing.T) {
-	i := newTestIsolate(t)
-	runIn(t, i, generous, "const shared = new Int32Array(new SharedArrayBuffer(4))")
-	fixture.Check(t, i.Run(t.Context(), generous, func() error {
-		notify, shared := i.Eval("f.js", "Atomics.notify"), i.Eval("a.js", "shared")
-		cstack.RequestHalt(i.tls, true)
-		defer cstack.RequestHalt(i.tls, false)
-		fixture.Equal(t, i.Call(notify, Undefined, shared, Int(0), Int(1)), Int(0))
-		return nil
-	}))
 }

@@ -31,6 +31,7 @@ var (
 	first   = flag.Uint64("first", 1, "the first seed")
 	count   = flag.Uint64("count", 1, "the number of programs")
 	show    = flag.Bool("show", false, "print programs, and all that they log")
+	metered = flag.Bool("metered", true, "give programs a budget, of which a masked region takes more")
 	hostile = flag.Bool("hostile", false, "run hostile scripts and bodies, and compare nothing")
 	period  = flag.Duration("for", time.Hour, "with -hostile, begin no further program after this time")
 )
@@ -49,13 +50,6 @@ func main() {
 	}
 }
 
-func engineName() string {
-	if runtime.HaltsWithoutFault() {
-		return "rewritten"
-	}
-	return "plain"
-}
-
 // outcome is all that a caller can observe of a program.
 type outcome struct{ end, counts, log string }
 
@@ -64,7 +58,7 @@ func (o outcome) String() string {
 }
 
 func printOutcomes() error {
-	fmt.Println(engineName())
+	fmt.Println(runtime.Form())
 	var r runner
 	for seed := *first; seed < *first+*count; seed++ {
 		p := newProgram(seed)
@@ -83,7 +77,7 @@ func printOutcomes() error {
 func compareOutcomes() error {
 	ctx, stop := context.WithCancel(context.Background())
 	other := exec.CommandContext(ctx, *against, fmt.Sprint("-first=", *first),
-		fmt.Sprint("-count=", *count))
+		fmt.Sprint("-count=", *count), fmt.Sprint("-metered=", *metered))
 	other.Stderr = os.Stderr
 	out, err := other.StdoutPipe()
 	if err == nil {
@@ -94,7 +88,7 @@ func compareOutcomes() error {
 		return err
 	}
 	lines := bufio.NewScanner(out)
-	if !lines.Scan() || lines.Text() != "rewritten" || engineName() != "plain" {
+	if !lines.Scan() || lines.Text() == string(runtime.PlainForm) || runtime.Form() != runtime.PlainForm {
 		return errors.New("-against wants a plain build that names a rewritten one")
 	}
 	var r runner
@@ -121,7 +115,7 @@ func compareOutcomes() error {
 // checkEnds fails if the programs have not shown enough.
 func checkEnds(ends map[string]uint64) error {
 	for _, end := range []string{finished, outOfStack, outOfHeap, outOfSteps, outOfBudget} {
-		if ends[end] == 0 {
+		if ends[end] == 0 && (*metered || end != outOfBudget) {
 			return fmt.Errorf("no program ended with %q: take more", end)
 		}
 	}

@@ -87,7 +87,9 @@ func (r *runner) run(p program) (outcome, error) {
 	}
 	p.limits.HeapBytes += i.HeapBytes()
 	budget := i.Footprint() + p.budget
-	i.SetMeter(func(bytes int64) bool { granted = bytes; return bytes <= budget })
+	if *metered {
+		i.SetMeter(func(bytes int64) bool { granted = bytes; return bytes <= budget })
+	}
 	err = i.Run(context.Background(), p.limits, func() error {
 		ok := !i.Call(function, runtime.Undefined).IsException()
 		for ran := true; ran && ok; {

@@ -12,6 +12,7 @@ import (
 	"concordat/js-apps/api"
 	"concordat/js-apps/runtime"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture/faults"
 )
 
 //go:embed testdata/handler.js
@@ -38,8 +39,8 @@ type victim struct {
 // survive runs hostile cases. The plain engine needs faults to stop a script; with the rewritten
 // one each ends this process, as in an enclave.
 func survive() error {
-	if runtime.HaltsWithoutFault() {
-		if err := makeFaultsFatal(); err != nil {
+	if runtime.Form() != runtime.PlainForm {
+		if err := faults.MakeFatal(); err != nil {
 			return err
 		}
 	}
@@ -65,7 +66,7 @@ func survive() error {
 		longest = max(longest, time.Since(begun))
 	}
 	fmt.Printf("the %s engine survived %d hostile programs in %v, the longest of %v: %v\n",
-		engineName(), seed-*first, time.Since(start).Round(time.Second),
+		runtime.Form(), seed-*first, time.Since(start).Round(time.Second),
 		longest.Round(time.Millisecond), ends)
 	for _, end := range []string{finished, outOfStack, outOfHeap, outOfTime, outOfBudget} {
 		if ends[end] == 0 {

@@ -39,7 +39,7 @@ func TestAllPartsHaveOneVersion(t *testing.T) {
 
 func TestBuildsRefuseAnEngineThatTheyCannotShip(t *testing.T) {
 	for line, want := range map[string]string{
-		"ENGINE=fast js-apps/runtime/engineflags":   "want rewritten or plain",
+		"ENGINE=fast js-apps/runtime/engineflags":   "want rewritten, masked or plain",
 		"ENGINE=plain bash tests/run/enclave small": "cannot stop every script",
 	} {
 		build := exec.Command("bash", "-c", line)

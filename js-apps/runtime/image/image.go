@@ -5,7 +5,10 @@
 // not on the size of the memory.
 package image
 
-import "unsafe"
+import (
+	"bytes"
+	"unsafe"
+)
 
 // PageSize divides the length of all memory given to Save.
 const PageSize = 4096
@@ -44,6 +47,20 @@ func Save(memory [][]byte) *Image {
 		p.saved = append([]byte(nil), p.mem...)
 	}
 	return m
+}
+
+// Relocate tells the image that its memory has moved. The parts have the same sizes as before, and
+// none is empty. Writes are no longer watched.
+func (m *Image) Relocate(memory [][]byte) {
+	regions := m.regions
+	for k := range regions {
+		regions[k].mem = memory[k]
+		if m.tracker != nil {
+			regions[k].saved = bytes.Clone(regions[k].saved)
+		}
+	}
+	m.Drop()
+	m.regions = regions
 }
 
 // Restore restores all of the content.

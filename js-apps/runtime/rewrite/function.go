@@ -7,14 +7,16 @@ import (
 	"go/token"
 	"slices"
 	"strings"
+
+	"concordat/js-apps/runtime/rewrite/confine"
 )
 
 const (
-	// maxFrame is cstack.MaxFrame, which exists on one platform only. The output asserts it.
+	// maxFrame is region.MaxFrame. The output asserts it.
 	maxFrame = 4608
 	// ownPrefix begins the names that the rewrite adds.
 	ownPrefix = "own_"
-	stack     = "(*cstack.Stack)(unsafe.Pointer(tls))"
+	state     = confine.State
 )
 
 // words has the types as which the first word of a JSValue is accessed: an expression for the value
@@ -28,17 +30,14 @@ var words = map[string]struct{ read, bits string }{
 	"Tint32_t":      {"int32(%s.Fuint641)", ""}, // to write half a word pins the variable
 }
 
-// function rewrites one function. Lines keep their numbers.
+// function rewrites one function.
 type function struct {
 	src    *source
 	decl   *ast.FuncDecl
 	frame  *frame // nil for none
 	labels map[string]*ast.LabeledStmt
-	// dispatchLoop is nil except in the interpreter.
-	dispatchLoop ast.Stmt
-	takesLock    bool
-	hashes       int // that were replaced
-	err          error
+	hashes int // that were replaced
+	err    error
 }
 
 // rewriteBody returns the new body of a function.
@@ -48,14 +47,10 @@ func rewriteBody(src *source, decl *ast.FuncDecl) (string, error) {
 		return "", err
 	}
 	f := &function{src: src, decl: decl, frame: frame, labels: readLabels(decl.Body)}
-	f.dispatchLoop, f.takesLock = findDispatchLoop(decl, f.labels), takesLock(src, decl)
 	body := f.text(decl.Body)
 	entry, exit := "", ""
-	if decl.Name.Name == "XJS_NewRuntime2" {
-		entry = "cstack.MustOwn(tls); "
-	}
 	if f.isTestedOnEntry() {
-		entry = testRequest
+		entry = testLimbs
 	}
 	if frame != nil {
 		entry += f.enter()
@@ -71,12 +66,12 @@ func rewriteBody(src *source, decl *ast.FuncDecl) (string, error) {
 func (f *function) enter() string {
 	code := ""
 	if f.frame.size > 0 {
-		code = stack + ".Frames++; "
+		code = state + ".Frames++; "
 	}
 	if f.frame.inMemory {
 		code += fmt.Sprintf("%[1]s := %[2]s.Top; if %[1]s-%[2]s.Base >= %[2]s.Room "+
 			"{ %[1]s = %[2]s.Seek(0) }; %[2]s.Top = %[1]s + %[3]d; ",
-			f.frame.base, stack, (f.frame.size+15)&^15)
+			f.frame.base, state, (f.frame.size+15)&^15)
 	}
 	for _, v := range f.frame.variables {
 		if !v.pinned {
@@ -90,10 +85,10 @@ func (f *function) enter() string {
 func (f *function) leave() string {
 	var code []string
 	if f.frame.size > 0 {
-		code = append(code, stack+".Frames--")
+		code = append(code, state+".Frames--")
 	}
 	if f.frame.inMemory {
-		code = append(code, stack+".Top = "+f.frame.base)
+		code = append(code, state+".Top = "+f.frame.base)
 	}
 	return strings.Join(code, "; ")
 }
@@ -117,6 +112,9 @@ func (f *function) text(n ast.Node) string {
 	if text, ok := f.shortcut(n); ok {
 		return text
 	}
+	if text, ok := f.libraryText(n); ok {
+		return text
+	}
 	return f.src.splice(n, f.text)
 }
 
@@ -137,9 +135,9 @@ func (f *function) frameText(n ast.Node) (string, bool) {
 			bits := fmt.Sprintf(words[a.kind].bits, f.text(n.Rhs[0]))
 			return a.name() + ".Fu.Fuint641 = " + bits, true
 		}
-	case *ast.SelectorExpr:
-		if n.Sel.Name == "X__builtin_alloca" && f.frame.hasAlloca {
-			return "cstack.Alloca", true
+	case *ast.CallExpr:
+		if libcName(n.Fun) == "X__builtin_alloca" && f.frame.hasAlloca {
+			return state + ".Alloca(" + f.text(n.Args[1]) + ")", true
 		}
 	case *ast.ReturnStmt:
 		return f.returnText(n), true
@@ -172,7 +170,8 @@ func (f *function) refuseUnknown(n ast.Node) {
 	case *ast.ValueSpec:
 		unknown = slices.ContainsFunc(n.Names, func(name *ast.Ident) bool { return f.hides(name) })
 	case *ast.Ident:
-		unknown = strings.HasPrefix(n.Name, ownPrefix) || n.Name == "cstack" || n.Name == "recover"
+		unknown = strings.HasPrefix(n.Name, ownPrefix) ||
+			slices.Contains([]string{"region", "clib", "recover"}, n.Name)
 	case *ast.SelectorExpr:
 		name := strings.ToLower(n.Sel.Name)
 		unknown = isName(n.X, "tls") || isName(n.X, "libc") &&

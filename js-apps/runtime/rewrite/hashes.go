@@ -8,31 +8,25 @@ import (
 )
 
 // QuickJS hashes without a key. So a caller can choose names and numbers that all fall into one
-// bucket, and n of them cost n² steps. The rewritten engine hashes with a key that each process
+// bucket, and n of them cost n² steps. The rewritten engine hashes with a key that each isolate
 // draws. No result depends on these hashes: tables grow by count, and are never enumerated. The
 // hash in the compiler of regular expressions does order its output, and is left alone.
 
 // hashAdditions is appended to the engine. own_mix folds a product of 128 bits, as wyhash does.
 // Atoms are small consecutive numbers unless they are array indices, and the first need no hash.
 const hashAdditions = `
-var own_key0, own_key1 = own_newKey(), own_newKey() | 1
-
-func own_newKey() uint64 {
-	var key uint64
-	own_rand.Read((*[8]byte)(unsafe.Pointer(&key))[:])
-	return key
-}
-
-func own_mix64(x uint64) uint32 {
-	high, low := own_bits.Mul64(x^own_key0, own_key1)
+func own_mix64(tls *libc.TLS, x uint64) uint32 {
+	high, low := own_bits.Mul64(x^` + state + `.Key0, ` + state + `.Key1)
 	return uint32(high ^ low)
 }
 
-func own_mix(h, x uint32) uint32 { return own_mix64(uint64(h)<<32 | uint64(x)) }
+func own_mix(tls *libc.TLS, h, x uint32) uint32 {
+	return own_mix64(tls, uint64(h)<<32 | uint64(x))
+}
 
-func own_slot(atom uint32) uint32 {
+func own_slot(tls *libc.TLS, atom uint32) uint32 {
 	if atom >= 4096 {
-		return own_mix64(uint64(atom))
+		return own_mix64(tls, uint64(atom))
 	}
 	return atom
 }
@@ -45,16 +39,18 @@ type keyedHash struct {
 	format string
 }
 
-var polynomialHash = keyedHash{newPattern("h*uint32(263) + A"), "own_mix(h, %s)"}
+var polynomialHash = keyedHash{newPattern("h*uint32(263) + A"), "own_mix(tls, h, %s)"}
 
 // keyedHashes has the hashes of texts, of shapes, and of the keys of Map and Set.
 var keyedHashes = map[string]keyedHash{
 	"_hash_string8":  polynomialHash,
 	"_hash_string16": polynomialHash,
 	"_map_hash_key":  polynomialHash,
-	"_shape_hash":    {newPattern("(h + A) * uint32(0x9e370001)"), "own_mix(h, %s)"},
-	"_map_hash32":    {newPattern("A * uint32(MHASH_MUL32)"), "own_mix64(uint64(%s))"},
-	"_map_hash64":    {newPattern("A * uint64(0x61C8864680B583EB)"), "(uint64(own_mix64(%s))<<32)"},
+	"_shape_hash":    {newPattern("(h + A) * uint32(0x9e370001)"), "own_mix(tls, h, %s)"},
+	"_map_hash32":    {newPattern("A * uint32(MHASH_MUL32)"), "own_mix64(tls, uint64(%s))"},
+	"_map_hash64": {
+		newPattern("A * uint64(0x61C8864680B583EB)"), "(uint64(own_mix64(tls, %s))<<32)",
+	},
 }
 
 // slotUsers find a property's bucket by `atom & mask`, once each.
@@ -82,7 +78,7 @@ func (f *function) keyedText(n ast.Node) (string, bool) {
 		return "", false
 	}
 	f.hashes++
-	slot := "own_slot(uint32(" + f.text(e.X) + "))"
+	slot := "own_slot(tls, uint32(" + f.text(e.X) + "))"
 	if strings.HasPrefix(f.src.of(e.X), "uint64(") {
 		slot = "uint64(" + slot + ")"
 	}

@@ -1,17 +1,19 @@
-// Command rewrite makes a copy of the JavaScript engine for linux/amd64 that is faster, can be
-// halted in every loop, and has keyed hashes. It prints the flag with which the Go command builds
-// with it:
+// Command rewrite makes a copy of the JavaScript engine for linux/amd64 that is confined to a region
+// of memory, can be halted in every loop, and has keyed hashes. It prints the flag with which the
+// Go command builds with it:
 //
 //	go build -trimpath $(go run concordat/js-apps/runtime/rewrite) .
 //
 // It writes to .cache/engine in the module of the working directory. Its optional argument is the
 // platform of the build, such as linux/arm64; for another than linux/amd64 it prints nothing.
-// js-apps/DESIGN.md says what is changed, and why both engines give the same results.
+// With -masked it makes the form that enclaves need, and otherwise the faster wide one.
+// js-apps/DESIGN.md says what is changed, and why all engines give the same results.
 package main
 
 import (
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"maps"
@@ -33,18 +35,20 @@ const (
 )
 
 func main() {
+	masked := flag.Bool("masked", false, "make the form for enclaves")
+	flag.Parse()
 	platform := runtime.GOOS + "/" + runtime.GOARCH
-	if len(os.Args) > 1 {
-		platform = os.Args[1]
+	if flag.NArg() > 0 {
+		platform = flag.Arg(0)
 	}
-	if len(os.Args) > 2 || strings.Count(platform, "/") != 1 {
-		fmt.Fprintln(os.Stderr, "usage: rewrite [OS/ARCHITECTURE]")
+	if flag.NArg() > 1 || strings.Count(platform, "/") != 1 {
+		fmt.Fprintln(os.Stderr, "usage: rewrite [-masked] [OS/ARCHITECTURE]")
 		os.Exit(2)
 	}
 	if platform != "linux/amd64" {
 		return
 	}
-	modfile, err := generate()
+	modfile, err := generate(*masked)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "rewrite:", err)
 		os.Exit(1)
@@ -53,7 +57,7 @@ func main() {
 }
 
 // generate writes the module and a go.mod that uses it, whose relative path it returns.
-func generate() (string, error) {
+func generate(masked bool) (string, error) {
 	if err := checkNoWorkspace(); err != nil {
 		return "", err
 	}
@@ -68,19 +72,23 @@ func generate() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if err := writeModule(engine, filepath.Join(root, moduleDir)); err != nil {
+	suffix := ""
+	if masked {
+		suffix = "-masked"
+	}
+	if err := writeModule(engine, filepath.Join(root, moduleDir+suffix), masked); err != nil {
 		return "", err
 	}
 	// Not go.mod: that would make the folder a module.
-	modfile := filepath.Join(root, outputDir, "engine.mod")
+	modfile := filepath.Join(root, outputDir, "engine"+suffix+".mod")
 	mod, errMod := readFile(filepath.Join(root, "go.mod"))
 	sum, errSum := readFile(filepath.Join(root, "go.sum"))
 	here, errHere := os.Getwd()
 	if err := errors.Join(errMod, errSum, errHere); err != nil {
 		return "", err
 	}
-	if err := errors.Join(writeFile(filepath.Join(root, outputDir, "engine.sum"), sum),
-		writeFile(modfile, mod+"\nreplace "+engineModule+" => ./"+moduleDir+"\n")); err != nil {
+	if err := errors.Join(writeFile(filepath.Join(root, outputDir, "engine"+suffix+".sum"), sum),
+		writeFile(modfile, mod+"\nreplace "+engineModule+" => ./"+moduleDir+suffix+"\n")); err != nil {
 		return "", err
 	}
 	return filepath.Rel(here, modfile)
@@ -114,22 +122,26 @@ func findModule(args ...string) (string, error) {
 }
 
 // writeModule rewrites the module in the folder from, unless the folder to has the result already.
-func writeModule(from, to string) error {
+func writeModule(from, to string, masked bool) error {
 	stampFile := to + ".stamp"
 	if old, err := readFile(stampFile); err == nil {
 		if now, err := stamp(from, to); err == nil && now == old {
 			return nil
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(inputs)) {
+	files := map[string]string{}
+	for name := range inputs {
 		text, err := readFile(filepath.Join(from, name))
-		if err == nil {
-			text, err = rewriteFile(name, text)
-		}
-		if err == nil {
-			err = writeFile(filepath.Join(to, name), text)
-		}
 		if err != nil {
+			return err
+		}
+		files[name] = text
+	}
+	if err := rewriteModule(files, masked); err != nil {
+		return err
+	}
+	for name, text := range files {
+		if err := writeFile(filepath.Join(to, name), text); err != nil {
 			return err
 		}
 	}

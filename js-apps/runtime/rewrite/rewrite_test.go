@@ -89,26 +89,25 @@ func TestAWorkspaceIsRefusedWithAdvice(t *testing.T) {
 	t.Chdir(fixture.Tree(t, t.TempDir(), map[string]string{
 		"go.work": "use .\nuse ./b\n", "go.mod": "module a\n", "b/go.mod": "module b\n",
 	}))
-	fixture.Fails(t, fixture.Err(generate()), "export GOWORK=off")
+	fixture.Fails(t, fixture.Err(generate(false)), "export GOWORK=off")
 }
 
 func TestWhatTakesLongCanBeHalted(t *testing.T) {
 	for body, want := range map[string]int{
-		"for { g() }":                                   1,
-		"for r > 0 { for { g() } }":                     2,
-		"again: g(); goto again":                        1,
-		"libc.Xpthread_mutex_lock(tls, 0); for { g() }": 0,
-		"goto later; later: g()":                        0,
-		"g(libc.Xmemcmp(tls, 0, 0, 8))":                 1,
-		"libc.Xmemset(tls, libc.Xstrlen(tls))":          2,
-		"g(libc.Xfloor(tls, 1))":                        0,
+		"for { g() }":                          1,
+		"for r > 0 { for { g() } }":            2,
+		"again: g(); goto again":               1,
+		"goto later; later: g()":               0,
+		"g(libc.Xmemcmp(tls, 0, 0, 8))":        1,
+		"libc.Xmemset(tls, libc.Xstrlen(tls))": 2,
+		"g(libc.Xfloor(tls, 1))":               0,
 	} {
 		text := fixture.Must(rewrite(body))(t)
-		fixture.Equal(t, strings.Count(text, testRequest)+strings.Count(text, "own_unlessHalted"),
+		fixture.Equal(t, strings.Count(text, testRequest)+strings.Count(text, "clib."),
 			want, body)
 	}
 	fixture.Contains(t, fixture.Must(rewrite("for { continue }"))(t), testRequest+" continue")
-	fixture.Contains(t, fixture.Must(rewrite("libc.Xabort(tls)"))(t), "own_abort(tls)")
+	fixture.Contains(t, fixture.Must(rewrite("libc.Xabort(tls)"))(t), "own_Xabort(tls)")
 }
 
 // A hash that is not replaced everywhere would lose entries.

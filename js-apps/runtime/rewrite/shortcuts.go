@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"go/ast"
-	"go/token"
 )
 
 // Shortcuts are cheaper forms of the translator's idioms, and functions that Go's compiler does not
@@ -19,7 +18,7 @@ var expanded = map[string]string{
 
 // additions is appended to the engine.
 const additions = `
-const _ = uint(cstack.MaxFrame - %d)
+const _ = uint(region.MaxFrame - %d)
 
 func own_fmod(tls *libc.TLS, x, y float64) float64 {
 	if x >= 1 && x < 1<<62 && y >= 1 && y < 1<<62 {
@@ -27,25 +26,31 @@ func own_fmod(tls *libc.TLS, x, y float64) float64 {
 			return float64(a %% b)
 		}
 	}
-	return libc.Xfmod(tls, x, y)
+	return libc.Xfmod(` + state + `.Libc, x, y)
 }
 `
 
 // setValue is _set_value. Its frame counts while it calls.
-const setValue = "{ own_at, own_new := (*TJSValue)(unsafe.Add(nil, %[2]s)), %[3]s; " +
-	"own_old := *own_at; *own_at = own_new; " +
+const setValue = "{ own_at, own_new := %[2]s, %[3]s; " +
+	"own_old := *(*TJSValue)(unsafe.Add(nil, own_at)); " +
+	"*(*TJSValue)(unsafe.Add(nil, own_at)) = own_new; " +
 	"if uint32(own_old.Ftag) >= libc.Uint32FromInt32(EJS_TAG_FIRST) { " +
 	"own_count := (*int32)(unsafe.Add(nil, uintptr(own_old.Fu.Fuint641)-4)); *own_count--; " +
-	"if *own_count <= 0 { " + stack + ".Frames++; x__JS_FreeValue(tls, %[1]s, own_old); " +
-	stack + ".Frames-- } } }"
+	"if *own_count <= 0 { " + state + ".Frames++; x__JS_FreeValue(tls, %[1]s, own_old); " +
+	state + ".Frames-- } } }"
 
 // pollInterrupts is the head of `if _js_poll_interrupts(tls, ctx) != 0`.
 const pollInterrupts = "*(*int32)(unsafe.Add(nil, %[1]s+424))--; " +
 	"*(*int32)(unsafe.Add(nil, %[1]s+424)) <= 0 && ___js_poll_interrupts(tls, %[1]s) != 0"
 
+// keepInMemory precedes the interpreter's loop. Go's compiler would hold these variables in
+// registers at the head of the loop, and so load them again after most instructions. It leaves a
+// variable whose address is taken on the stack.
+const keepInMemory = "_, _, _, _, _, _ = &caller_ctx, &this_obj1, &new_target, &argc, &argv, &rt; " +
+	"_, _, _, _, _, _, _, _ = &ctx10, &b1, &sf, &local_buf, &stack_buf, &arg_buf, &var_buf, &var_refs; "
+
 var (
 	unionLiteral = newPattern("*(*TJSValueUnion)(unsafe.Pointer(&struct{ f A }{f: B}))")
-	conversion   = newPattern("(*A)(unsafe.Pointer(B))")
 	expectation  = newPattern("libc.BoolInt64(!!(A)) != 0")
 	fmodCall     = newPattern("libc.Xfmod(tls, A, B)")
 	setValueCall = newPattern("_set_value(tls, A, B, C)")
@@ -63,13 +68,12 @@ func (f *function) shortcut(n ast.Node) (string, bool) {
 			}
 		}
 	case *ast.CallExpr:
-		// The translator's own form for most addresses. The compiler folds it into the access,
-		// which faults for a null pointer as the separate check did.
-		if m, ok := conversion.match(n); ok && isInteger(m[1]) {
-			return "(*" + f.text(m[0]) + ")(unsafe.Add(nil, " + f.text(m[1]) + "))", true
-		}
 		if m, ok := fmodCall.match(n); ok {
 			return "own_fmod(tls, " + f.text(m[0]) + ", " + f.text(m[1]) + ")", true
+		}
+	case *ast.LabeledStmt:
+		if f.decl.Name.Name == interpreter && n.Label.Name == "restart" {
+			return keepInMemory + f.src.splice(n, f.text), true
 		}
 	case *ast.ExprStmt:
 		if m, ok := setValueCall.match(n.X); ok && f.expands(m[0]) {
@@ -94,12 +98,6 @@ func (f *function) shortcut(n ast.Node) (string, bool) {
 func (f *function) expands(context ast.Expr) bool {
 	_, isVariable := context.(*ast.Ident)
 	return isVariable && f.decl.Name.Name == interpreter
-}
-
-// isInteger reports whether the operand of unsafe.Pointer is an address in C's memory. The
-// translator's only other operand is &x; the compiler would refuse any third.
-func isInteger(e ast.Expr) bool {
-	return label(ast.Unparen(e)) != token.AND.String()
 }
 
 // withoutExpectation removes what is left of C's likely and unlikely.

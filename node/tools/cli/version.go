@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/js-apps/runtime/cstack"
+	"concordat/js-apps/runtime/region"
 	"concordat/node/run"
 	"concordat/node/tools/explorer"
 )
@@ -48,7 +48,7 @@ func (a *app) describeBuild() buildDescription {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		b.Commit, b.Go = buildCommit(info), info.GoVersion
 	}
-	if cstack.Rewritten {
+	if region.LinkedForm() != region.Plain {
 		b.Engine = "rewritten"
 	}
 	if explorer.HasEngine() {

@@ -1,10 +1,11 @@
-package cstack
+//go:build linux && amd64
+
+package region
 
 import (
 	"bytes"
 	"math/rand/v2"
 	"testing"
-	"unsafe"
 
 	"modernc.org/libc"
 
@@ -12,7 +13,7 @@ import (
 )
 
 // enter does what the rewritten engine does at the start of a function.
-func (s *Stack) enter(n uintptr) uintptr {
+func (s *Region) enter(n uintptr) uintptr {
 	bp := s.Top
 	if bp-s.Base >= s.Room {
 		bp = s.Seek(0)
@@ -23,15 +24,13 @@ func (s *Stack) enter(n uintptr) uintptr {
 
 // Random calls and returns: each frame and alloca is inside a segment, and keeps its content.
 func TestFramesKeepTheirContent(t *testing.T) {
-	tls := New()
-	defer Close(tls)
-	s, random := stackOf(tls), rand.New(rand.NewPCG(1, 2))
+	s, random := newRegion(t, Wide), rand.New(rand.NewPCG(1, 2))
 	fill := func(p, n uintptr, mark byte) []byte {
 		seg := s.segments[s.current]
-		if p < seg.base || p+n >= seg.base+seg.room+MaxFrame || p%16 != 0 {
+		if p < seg.At || p+n >= seg.At+seg.room+MaxFrame || p%16 != 0 {
 			t.Fatalf("%d bytes at %x in the segment %x", n, p, seg)
 		}
-		memory := unsafe.Slice((*byte)(unsafe.Add(nil, p)), n)
+		memory := s.Bytes(p, int(n))
 		copy(memory, bytes.Repeat([]byte{mark}, int(n)))
 		return memory
 	}
@@ -42,7 +41,7 @@ func TestFramesKeepTheirContent(t *testing.T) {
 		more := sizes[random.IntN(1+random.IntN(5))]
 		bp := s.enter(size)
 		frame := fill(bp, size, depth)
-		extra := fill(Alloca(tls, uint64(more)), more, ^depth)
+		extra := fill(s.Alloca(uint64(more)), more, ^depth)
 		for depth < 30 && random.IntN(2) == 0 {
 			call(depth + 1)
 		}
@@ -61,22 +60,34 @@ func TestFramesKeepTheirContent(t *testing.T) {
 }
 
 func TestMemoryFollowsUse(t *testing.T) {
-	tls := New()
-	defer Close(tls)
-	s := stackOf(tls)
-	fixture.Equal(t, s.bytes, 0)
+	s := newRegion(t, Wide)
+	fixture.Equal(t, s.stackBytes, 0)
 	s.enter(1280)
-	fixture.Equal(t, s.bytes, segmentBytes)
-	fixture.Equal(t, IsLarge(tls), false)
-	Alloca(tls, maxCachedBytes)
-	fixture.Equal(t, IsLarge(tls), true)
+	fixture.Equal(t, s.stackBytes, segmentBytes)
+	fixture.Equal(t, s.HasLargeStack(), false)
+	s.Alloca(maxCachedBytes)
+	fixture.Equal(t, s.HasLargeStack(), true)
 }
 
 func TestForeignTLSIsRefused(t *testing.T) {
-	own, foreign := New(), libc.NewTLS()
-	defer Close(own)
+	own, foreign := newRegion(t, Wide).Handle(), libc.NewTLS()
 	defer foreign.Close()
 	MustOwn(own)
 	defer func() { fixture.Equal(t, recover() != nil, true) }()
 	MustOwn(foreign)
+}
+
+// The measure stays right while Go moves the stack.
+func TestTheGoroutineStackIsMeasured(t *testing.T) {
+	const frameBytes, depth = 4096, 500
+	var descend func(n int) int
+	descend = func(n int) int {
+		var frame [frameBytes]byte
+		if frame[n] = 1; n == 0 {
+			return goroutineStackBytes()
+		}
+		return descend(n-1) + int(frame[n-1])
+	}
+	used := descend(depth) - goroutineStackBytes()
+	fixture.Equal(t, used > depth*frameBytes && used < depth*(frameBytes+256), true, used)
 }

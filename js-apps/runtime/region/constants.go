@@ -1,0 +1,122 @@
+package region
+
+import (
+	"reflect"
+	"sync"
+	"unsafe"
+)
+
+// Constants and function pointers are the same in every region. They are made while packages are
+// initialised: first by the rewritten engine, then by the host.
+
+// maxConstantBytes bounds the engine's texts and globals, with the host's constants.
+const maxConstantBytes = 192 << 10
+
+// constants is the beginning of every region. The plain engine reads it in place.
+var constants struct {
+	memory  [maxConstantBytes]byte
+	used    uintptr
+	globals map[uintptr][]byte // the engine's variables, by their offsets
+	isFinal bool
+}
+
+// Install is called by the rewritten engine. Its texts begin at Guard, and its globals end at end.
+func Install(f Form, texts string, end uintptr) {
+	form, handleOffset = f, 0
+	copy(constants.memory[Guard:], texts)
+	constants.used, constants.globals = end, map[uintptr][]byte{}
+}
+
+// PlaceGlobal is called by the rewritten engine for each variable that it has in the region. The
+// variable is read when the first region is made, so the host can still change it.
+//
+//go:noinline
+func PlaceGlobal(at uintptr, variable unsafe.Pointer, size uintptr) {
+	constants.globals[at] = unsafe.Slice((*byte)(variable), size)
+}
+
+// finalConstants returns the pages of a region from the offset Guard on.
+var finalConstants = sync.OnceValue(func() []byte {
+	constants.isFinal = true
+	for at, variable := range constants.globals {
+		copy(constants.memory[at:], variable)
+	}
+	return constants.memory[Guard:roundUp(constants.used, PageSize)]
+})
+
+func addConstant(content []byte) uintptr {
+	if constants.isFinal {
+		panic("a constant of the JavaScript engine comes after the first isolate")
+	}
+	at := roundUp(constants.used, 8)
+	constants.used = at + uintptr(len(content))
+	copy(constants.memory[at:constants.used], content)
+	if form == Plain {
+		return uintptr(unsafe.Pointer(&constants.memory[at]))
+	}
+	return at
+}
+
+// Constant returns the engine's pointer to a copy of v, which must have no pointer of Go.
+func Constant[T any](v T) uintptr {
+	return addConstant(unsafe.Slice((*byte)(unsafe.Pointer(&v)), unsafe.Sizeof(v)))
+}
+
+// ConstantText returns the engine's pointer to a text and a NUL.
+func ConstantText(text string) uintptr { return addConstant(append([]byte(text), 0)) }
+
+// ReadConstantText returns a text to which one of the engine's globals points.
+func ReadConstantText(p uintptr) string {
+	r := Region{Mask: ^uintptr(0), space: space{extent: ^uintptr(0)}}
+	if form != Plain {
+		r.Mem, r.extent = unsafe.Pointer(&constants.memory), maxConstantBytes
+	}
+	n := 0
+	for r.Bytes(p, n+1)[n] != 0 {
+		n++
+	}
+	return string(r.Bytes(p, n))
+}
+
+// table has all functions of one signature that the rewritten engine can call through a pointer.
+// Such a pointer is first plus an index.
+type table struct {
+	functions reflect.Value // a slice
+	first     uintptr
+}
+
+var (
+	tables = map[reflect.Type]table{}
+	// plainFunctions keeps functions from the collector, which cannot see the plain engine's pointers.
+	plainFunctions []any
+)
+
+// DeclareTable is called by the rewritten engine with the address of each of its tables.
+func DeclareTable(functions any, first uintptr) {
+	slice := reflect.ValueOf(functions).Elem()
+	tables[slice.Type().Elem()] = table{slice, first}
+}
+
+// FuncPointer returns the engine's pointer to a function of the host. A damaged engine can call
+// that function at any time, with any arguments but the first.
+func FuncPointer[F any](f F) uintptr {
+	if form == Plain {
+		plainFunctions = append(plainFunctions, f)
+		return *(*uintptr)(unsafe.Pointer(&f))
+	}
+	if constants.isFinal {
+		panic("a callback of the JavaScript engine comes after the first isolate")
+	}
+	t := tables[reflect.TypeFor[F]()]
+	t.functions.Set(reflect.Append(t.functions, reflect.ValueOf(f)))
+	return t.first + uintptr(t.functions.Len()-1)
+}
+
+// Func returns the function to which one of the engine's globals points.
+func Func[F any](pointer uintptr) F {
+	if form == Plain {
+		return *(*F)(unsafe.Pointer(&pointer))
+	}
+	t := tables[reflect.TypeFor[F]()]
+	return t.functions.Index(int(pointer - t.first)).Interface().(F)
+}
