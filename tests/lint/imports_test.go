@@ -30,6 +30,8 @@ var rooms = []struct {
 	{"node/tools/backup", []string{"consensus", "governance", "js-apps", "node/http/server", "node/http/frontend", "node/endpoints/operator", "node/tools/cli"}},
 	{"node/tools/follow", []string{"consensus", "js-apps", "node/http/server", "node/http/frontend", "node/endpoints", "node/tools/cli"}},
 	{"node/http/server", []string{"ledger", "consensus", "governance", "js-apps"}},
+	// The verifier of the engine shares no code with what it verifies.
+	{"js-apps/runtime/verify", []string{"js-apps", "ledger"}},
 	{"ledger/base", []string{"ledger/chunk", "ledger/keys", "ledger/kv", "ledger/store"}},
 }
 
@@ -80,6 +82,7 @@ var owners = map[string]string{
 	"go.etcd.io/raft":                "consensus",
 	"modernc.org/libquickjs":         "js-apps/runtime",
 	"modernc.org/libc":               "js-apps/runtime",
+	"golang.org/x/arch":              "js-apps/runtime/verify",
 	"github.com/spf13/cobra":         "node/tools/cli",
 	"github.com/nlnwa/whatwg-url":    "js-apps/api/internal/web",
 	"go.yaml.in/yaml":                "node/config",
