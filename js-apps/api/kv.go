@@ -224,6 +224,10 @@ func withRightsCheck(name string, args int, writes bool, f kvFunc) runtime.HostF
 // means that an exception is pending.
 func (it *interpreter) permittedTable(h *tableHandle, method string,
 	writes bool) (t *openTable, ok bool) {
+	if it.call.noTables { // only a damaged engine finds the methods of a handle
+		it.throwHostError("This script has no tables")
+		return nil, false
+	}
 	if h.state != nil && h.call != it.call {
 		it.iso.Throw(runtime.TypeError,
 			"Historical state of an earlier request is no longer available")
