@@ -19,6 +19,7 @@ import (
 	"concordat/governance/preview"
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
+	"concordat/js-apps/runtime"
 	"concordat/ledger"
 	"concordat/ledger/answer"
 	"concordat/ledger/kv"
@@ -282,7 +283,8 @@ func (s *Set) buildActors(c *Config, application frontend.Actor) []frontend.Acto
 	cfg := operator.Config{
 		Node: c.Node, Historical: c.History, Index: c.Index,
 		Version: "ccf-7.0.0-concordat-" + c.Version, JSVersion: api.EngineVersion,
-		JWTKeys: s.TokenKeys,
+		UnconfinedEngine: runtime.Form() == runtime.PlainForm,
+		JWTKeys:          s.TokenKeys,
 		Joins: &membership.JoinHandler{
 			Evidence: c.Verifiers, Rand: c.Random, OnPending: c.Cluster.MarkSeen,
 			IsRunning: c.Cluster.IsRunning, Reach: c.Cluster.Reach, DialError: c.Cluster.DialError,

@@ -56,6 +56,9 @@ func (p *Process) openPlatform(ctx context.Context, c *config.Node,
 	if err != nil {
 		return nil, err
 	}
+	if err := p.checkEngine(machine.Kind, runtime.Form() != runtime.PlainForm); err != nil {
+		return nil, p.markPermanent(err)
+	}
 	if device.UnderEGo() {
 		if err := checkEnclaveBuild(runtime.HaltsWithoutFault(), log); err != nil {
 			return nil, err
@@ -88,10 +91,24 @@ func (p *Process) confineVirtual(c *config.Node) error {
 	return config.Folder(".").Confine(c)
 }
 
-// checkEnclaveBuild refuses an enclave in which a script could keep a thread for ever.
+var errPlainEngine = errors.New("this program has the plain JavaScript engine, in which a script could reach the node's keys: " +
+	"build it with `make enclave` or `make machine-image`, or add to go build: -trimpath $(go run concordat/js-apps/runtime/rewrite)")
+
+// checkEngine refuses an unconfined engine on hardware. The made-up machines of tests may have it,
+// since go test links no other.
+func (p *Process) checkEngine(kind platform.Kind, isConfined bool) error {
+	if isMadeUp := p.Devices != nil && p.Kernel != nil; isConfined || isMadeUp ||
+		kind == platform.Virtual {
+		return nil
+	}
+	return errPlainEngine
+}
+
+// checkEnclaveBuild refuses an enclave that a script could end, or in which it could keep a thread
+// for ever.
 func checkEnclaveBuild(haltsWithoutFault bool, log *slog.Logger) error {
 	if !haltsWithoutFault {
-		return errors.New("this enclave has the plain JavaScript engine, in which it could not stop every script: build it with `make enclave`")
+		return errors.New("this enclave lacks the masked JavaScript engine, so it could not stop every script: build it with `make enclave`")
 	}
 	info, _ := debug.ReadBuildInfo()
 	if !loopsPreemptible(info) {

@@ -62,16 +62,18 @@ func viewReport(r health.Report) reportView {
 type selfReport struct {
 	NodeID string `json:"node_id"`
 	reportView
+	UnconfinedEngine bool `json:"unconfined_engine,omitempty"`
 }
 
 var (
 	stallSchema      = object(schemaMembers{"age_ms": count, "disables": flag, "part": text})
 	selfReportSchema = object(schemaMembers{
 		"node_id": hash, "probation?": flag, "stalled?": stallSchema, "standby?": flag,
+		"unconfined_engine?": flag,
 	})
 )
 
 // getHealth needs no other node, no disk and no lock, so a sick node can still respond.
 func (h *handlers) getHealth(c *frontend.Context) error {
-	return c.JSON(selfReport{h.Node.ID(), viewReport(h.Node.Health().Report)})
+	return c.JSON(selfReport{h.Node.ID(), viewReport(h.Node.Health().Report), h.UnconfinedEngine})
 }

@@ -114,6 +114,8 @@ type Config struct {
 	Index      *index.Index // nil for none
 	Version    string       // as in /node/version
 	JSVersion  string
+	// UnconfinedEngine says that the program has the plain JavaScript engine.
+	UnconfinedEngine bool
 	// Joins decides who may join.
 	Joins *membership.JoinHandler
 	// NodeCert admits nodes of the service to endpoints that nodes call.

@@ -211,8 +211,8 @@ func TestVersion(t *testing.T) {
 	}
 	runCLI(t, "--version", "--output", "json").Exits(exitOK).
 		PrintsOnly("{\n  \"version\": \"" + Version + "\"\n}\n")
-	got := runCLI(t, "version").Exits(exitOK).Prints("built with go", "JavaScript engine: plain",
-		"explorer: ", "built-in apps: none")
+	got := runCLI(t, "version").Exits(exitOK).Prints("built with go",
+		"JavaScript engine: plain, unconfined", "explorer: ", "built-in apps: none")
 	if !strings.HasPrefix(got.Out, "concordat "+Version+"\n") {
 		t.Errorf("version: %+v", got)
 	}

@@ -41,15 +41,17 @@ type buildDescription struct {
 	Engine   string `json:"engine"`
 	Explorer string `json:"explorer"`
 	Builtins string `json:"builtins"`
+	// Confinement is the form of a rewritten engine, or "none".
+	Confinement string `json:"confinement"`
 }
 
 func (a *app) describeBuild() buildDescription {
-	b := buildDescription{Version: Version, Engine: "plain", Explorer: "local"}
+	b := buildDescription{Version: Version, Engine: "plain", Confinement: "none", Explorer: "local"}
 	if info, ok := debug.ReadBuildInfo(); ok {
 		b.Commit, b.Go = buildCommit(info), info.GoVersion
 	}
 	if region.LinkedForm() != region.Plain {
-		b.Engine = "rewritten"
+		b.Engine, b.Confinement = "rewritten", string(region.LinkedForm())
 	}
 	if explorer.HasEngine() {
 		b.Explorer = "exportable"
@@ -68,9 +70,13 @@ func (b buildDescription) writeText(w io.Writer) {
 		fmt.Fprintf(w, "commit %s\n", b.Commit)
 	}
 	fmt.Fprintf(w, "built with %s\n", b.Go)
-	fmt.Fprintf(w, "JavaScript engine: %s\n", b.Engine)
+	if b.Engine == "plain" {
+		fmt.Fprintln(w, "JavaScript engine: plain, unconfined")
+	} else {
+		fmt.Fprintf(w, "JavaScript engine: %s, confined (%s)\n", b.Engine, b.Confinement)
+	}
 	if b.Engine == "plain" && runtime.GOOS == "linux" && runtime.GOARCH == "amd64" {
-		fmt.Fprintln(w, "  For the faster one, add to go build: -trimpath $(go run concordat/js-apps/runtime/rewrite)")
+		fmt.Fprintln(w, "  For the confined and faster one, add to go build: -trimpath $(go run concordat/js-apps/runtime/rewrite)")
 	}
 	fmt.Fprintf(w, "explorer: %s\n", b.Explorer)
 	if b.Explorer == "local" {

@@ -35,6 +35,7 @@ func (r *Report) IsDisabled() bool { return r.Stalled != nil && r.Stalled.Disabl
 type SelfReport struct {
 	ID string `json:"node_id"`
 	Report
+	UnconfinedEngine bool `json:"unconfined_engine"`
 }
 
 // Commits is the primary's word on how long writes wait. It is zero for a primary up to 0.4.0.

@@ -63,6 +63,8 @@ type Summary struct {
 	// Jobs is set while jobs fail or are late, and Time while a clock disagrees with the ledger.
 	Jobs string `json:"jobs,omitempty"`
 	Time string `json:"time,omitempty"`
+	// Engine is set if a node says that its JavaScript engine is not confined.
+	Engine string `json:"engine,omitempty"`
 
 	// Members is set while a change of the members has yet to be seen, and SetAside while a node
 	// has signed entries that a recovery left out.
@@ -128,6 +130,7 @@ func Summarize(f *Facts, now time.Time) *Summary {
 	s.judgeTime(f)
 	s.judgeJobs(&f.Time.Jobs)
 	s.noteRecovery(f)
+	s.noteEngines(f)
 	s.listDuties(f)
 	s.listTasks(f)
 	s.noteWarnings(f, describeExpiringUsers(f, now) != "")

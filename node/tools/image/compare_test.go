@@ -116,8 +116,11 @@ func TestThePlainEngineIsAmongTheSettings(t *testing.T) {
 	const plain = "GOAMD64=v1\ndep\tmodernc.org/libquickjs\tv0.14.0"
 	const rewritten = plain + "\n=>\t./.cache/engine/libquickjs\t(devel)\t"
 	wanted := map[string]string{plain: "GOAMD64=v1 ENGINE=plain", rewritten: "GOAMD64=v1"}
+	wanted[plain+"\n=>\t./.cache/engine/libquickjs-masked\t(devel)\t"] = "GOAMD64=v1 ENGINE=masked"
 	for info, want := range wanted {
-		_, settings, err := describeProgram(fakeProgram("go1.26.1", info, elf.PT_NULL))
+		program := append(fakeProgram("go1.26.1", info, elf.PT_NULL), "\x00concordat/node/machine."...)
+		fixture.Equal(t, CheckNodeOnly(program) != nil, info == plain, "refused:", want)
+		_, settings, err := describeProgram(program)
 		fixture.Check(t, err)
 		fixture.Equal(t, settings, want)
 	}

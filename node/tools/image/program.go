@@ -9,6 +9,9 @@ import (
 	"strings"
 )
 
+// plainEngine is the last setting of a program whose JavaScript engine is not confined.
+const plainEngine = "ENGINE=plain"
+
 // describeProgram returns the compiler of a program and the settings of its build. It refuses a
 // program that the kernel could not start in an image.
 func describeProgram(program []byte) (compiler, settings string, err error) {
@@ -30,14 +33,16 @@ func describeProgram(program []byte) (compiler, settings string, err error) {
 	}
 	for _, m := range info.Deps {
 		if m.Path == "modernc.org/libquickjs" && m.Replace == nil {
-			words = append(words, "ENGINE=plain") // as other members must give it to make
+			words = append(words, plainEngine)
+		} else if m.Path == "modernc.org/libquickjs" && strings.HasSuffix(m.Replace.Path, "-masked") {
+			words = append(words, "ENGINE=masked") // as other members must give it to make
 		}
 	}
 	return info.GoVersion, strings.Join(words, " "), nil
 }
 
 // CheckNodeOnly checks that a program can be a machine's first process, and has no tools. It goes
-// by the names of functions, which also a stripped program has.
+// by the names of functions, which also a stripped program has. It refuses the plain engine.
 func CheckNodeOnly(program []byte) error {
 	has := func(pkg string) bool { return bytes.Contains(program, []byte("\x00concordat/"+pkg+".")) }
 	switch {
@@ -45,6 +50,9 @@ func CheckNodeOnly(program []byte) error {
 		return errors.New("the program has the tools of the command line: take concordat-node, or build your application with -tags nodeonly")
 	case !has("node/machine"):
 		return errors.New("the program cannot be a machine's first process: take concordat-node, or an application that is built with this version")
+	}
+	if _, settings, _ := describeProgram(program); strings.HasSuffix(settings, plainEngine) {
+		return errors.New("the program has the plain JavaScript engine, with which no node starts on hardware: build it with `make machine-image`")
 	}
 	return nil
 }

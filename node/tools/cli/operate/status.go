@@ -135,7 +135,7 @@ func writeSummary(w io.Writer, s *health.Summary) {
 		{"Members:", s.Members}, {"Set aside:", s.SetAside}, {"Upgrade:", s.Upgrade},
 		{"Certificates:", s.Certificates}, {"You:", s.You}, {"Fingerprint:", s.Fingerprint},
 		{"Time:", s.Time}, {"Jobs:", s.Jobs},
-		{"Storage:", s.Storage}, {"Recovered:", s.Recovered},
+		{"Storage:", s.Storage}, {"Recovered:", s.Recovered}, {"Engine:", s.Engine},
 	}) {
 		if row[1] != "" {
 			fmt.Fprintf(w, "%-13s %s\n", row[0], row[1])
