@@ -7,8 +7,8 @@ GOVULNCHECK_VERSION := v1.9.0
 FUZZTIME   ?= 10s
 BASE       ?= origin/main
 SIZE       ?= small
-# The JavaScript engine: rewritten or plain. Only the command line sets it, since shells often have
-# a variable of this name.
+# The JavaScript engine: rewritten, masked or plain. Only the command line sets it, since shells
+# often have a variable of this name.
 export ENGINE = rewritten
 FLOOD      ?= 15s
 # Folders of the stage e2e that run at once. Much of their time is waiting.
@@ -86,7 +86,7 @@ needs-quick: need-go
 needs-cgo: need-go
 	@bash tests/run/needs cgo
 
-build: need-go ## build bin/concordat, with the explorer's engine for web pages, and bin/concordat-node; ENGINE=plain keeps the plain JavaScript engine
+build: need-go ## build bin/concordat, with the explorer's engine for web pages, and bin/concordat-node; ENGINE=plain keeps the plain, unconfined JavaScript engine
 	@GO=$(GO) node/tools/explorer/build
 	@engine=$$(GO=$(GO) js-apps/runtime/engineflags) && $(GO) build -trimpath $$engine -o $(dir $(BIN)) ./node/cmd/concordat && \
 	  $(GO) build -trimpath $$engine -tags nodeonly -o $(dir $(BIN)) ./node/cmd/concordat-node
@@ -235,6 +235,7 @@ soak: storms powercuts damage ## what is run now and then, hours: 5000 simulatio
 	$(MAKE) robustness ROBUSTNESS_ARGS='-run NoElection -steady 30m -v'
 	$(MAKE) robustness ROBUSTNESS_ARGS='-run NoElection -steady 30m -v' LINKS=10mbit,300ms,1%
 	GO=$(GO) bash tests/run/engine 200000 $$(date +%s) 30m
+	GO=$(GO) bash tests/run/confinement 10000000 $$(date +%s) 30m
 	$(GOTEST) ./js-apps/runtime -run '^$$' -fuzz '^FuzzLimits$$' -fuzztime 15m
 	$(GOTEST) ./js-apps/api -run '^$$' -fuzz '^FuzzArguments$$' -fuzztime 15m
 
@@ -322,6 +323,10 @@ bench-situations: build ## for tuning: tokens, new connections, nodes far apart,
 
 engine: need-go ## the rewritten JavaScript engine passes the suites, agrees with the plain one on generated programs, and neither faults on hostile ones
 	@GO=$(GO) bash tests/run/engine $(if $(filter 1,$(SOAK)),1500,400)
+	@GO=$(GO) bash tests/run/confinement $(if $(filter 1,$(SOAK)),1500,200)
+
+verify-engine: need-go ## the machine code of PROGRAM=FILE (default bin/concordat-node) keeps its JavaScript engine confined
+	@$(GO) run ./js-apps/runtime/verify "$(or $(PROGRAM),$(dir $(BIN))concordat-node)"
 
 node-size: build ## concordat-node keeps within its limit of machine code
 	@$(GOTEST) ./tests/lint -count=1 -v -run TestTheBuiltNodeStaysSmall -node "$(abspath $(dir $(BIN)))/concordat-node"

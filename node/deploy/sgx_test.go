@@ -19,9 +19,10 @@ import (
 )
 
 // standIns installs programs and libraries in place of EGo's and Intel's; $0 is this folder. The
-// enclave is any program in Go. libcurl is the real one, and ldconfig can hide it.
+// enclave is any program with a confined engine. libcurl is the real one, and ldconfig can hide it.
 const standIns = `mkdir -p ego/bin ego/share intel
-go build -C "$0" -o "$PWD/ego/share/ego-enclave" ./enclave
+engine=$(cd "$0/../.." && ENGINE=masked js-apps/runtime/engineflags)
+go build -C "$0/../.." "$engine" -o "$PWD/ego/share/ego-enclave" ./tests/engine
 cat > ego/bin/ego <<'SH'
 #!/bin/sh
 echo INFO EGo version=1.9.0 >&2
@@ -67,6 +68,12 @@ func TestSGXImage(t *testing.T) {
 		fixture.Contains(t, string(out), want)
 		c.mustRun(t, "", "bash", "-ec", `[ ! -e "$0" ] || mv "$0" intel`, name)
 	}
+	c.mustRun(t, "", "bash", "-ec", `mv ego/share/ego-enclave confined
+		go build -C "$0/../.." -o "$PWD/ego/share/ego-enclave" ./tests/engine`, absolute(t, "."))
+	refusal, err := build("")
+	fixture.Fails(t, err, "exit status 1")
+	fixture.Contains(t, string(refusal), "the plain JavaScript engine, which is not confined")
+	c.mustRun(t, "", "mv", "confined", "ego/share/ego-enclave")
 	t.Cleanup(func() { _ = os.RemoveAll("../../dist/image-sgx") }) // it has no enclave
 	out, err := build("")
 	fixture.Check(t, err, string(out))

@@ -41,6 +41,7 @@ func TestBuildsRefuseAnEngineThatTheyCannotShip(t *testing.T) {
 	for line, want := range map[string]string{
 		"ENGINE=fast js-apps/runtime/engineflags":   "want rewritten, masked or plain",
 		"ENGINE=plain bash tests/run/enclave small": "cannot stop every script",
+		"ENGINE=plain node/deploy/machine-image":    "which is unconfined",
 	} {
 		build := exec.Command("bash", "-c", line)
 		build.Dir = fixture.Root(t)

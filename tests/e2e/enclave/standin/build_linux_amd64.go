@@ -41,6 +41,7 @@ func buildEnclave(t *testing.T) *sandbox.Enclave {
 	if err != nil || !regexp.MustCompile(`\(MRENCLAVE\) [0-9a-f]{64}\n`).Match(text) {
 		t.Fatalf("%v: %s", err, text)
 	}
+	fixture.Contains(t, string(text), "the JavaScript engine is confined (masked)")
 	return fixture.Must(sandbox.FindEnclave(filepath.Join(out, "concordat-enclave")))(t)
 }
 
