@@ -35,7 +35,9 @@ func unmapPages(pages []byte) {
 	_ = unix.MunmapPtr(unsafe.Pointer(&pages[0]), uintptr(len(pages)))
 }
 
-func protectPages(pages []byte, a access) bool { return unix.Mprotect(pages, protections[a]) == nil }
+func protectPages(pages []byte, a access) bool {
+	return unix.Mprotect(pages, protections[a]) == nil
+}
 
 // discardPages frees the memory of pages. Their addresses stay reserved, without access.
 func discardPages(pages []byte) bool {

@@ -28,6 +28,7 @@ var (
 		X__builtin_inff X__builtin_round X__builtin_lrint X__builtin_hypot X__builtin_fmin
 		X__builtin_fmax`)
 
+	bitFieldSetter = regexp.MustCompile(`^SetBitFieldPtr(\d+)([A-Za-z]+\d+)$`)
 	// addedFunction matches the functions of libc that libraryAdditions has.
 	addedFunction = regexp.MustCompile(`^(X__atomic_\w+Uint\d+|\w+BitFieldPtr\w+|Xabort|Xrealloc|` +
 		`X__builtin_nanf|Xclock_gettime|Xpthread_(mutex_(un)?lock|cond_\w+))$`)
@@ -62,6 +63,8 @@ func (f *function) libraryText(n ast.Node) (string, bool) {
 		return "libc." + name + "(" + state + ".Libc" + f.arguments("%s", call.Args[1:]), true
 	case clibFunctions[name] != "":
 		return "clib." + clibFunctions[name] + "(" + state + f.arguments("%s", call.Args[1:]), true
+	case bitFieldSetter.MatchString(name):
+		return f.setBitField(bitFieldSetter.FindStringSubmatch(name)[1:], call.Args), true
 	case addedFunction.MatchString(name) && isName(call.Args[0], "tls"):
 		return ownPrefix + name + "(tls" + f.arguments("%s", call.Args[1:]), true
 	case addedFunction.MatchString(name):
@@ -73,6 +76,21 @@ func (f *function) libraryText(n ast.Node) (string, bool) {
 		return "*(*int32)(unsafe.Add(nil, own_nextArgument(" + f.text(call.Args[0]) + ")))", true
 	}
 	return "", false
+}
+
+// setBitField expands a call with a pointer, a value, a shift and a mask. The function's name has
+// the bits of the word, and the type of the value.
+func (f *function) setBitField(name []string, args []ast.Expr) string {
+	pointer, offset := args[0], 0
+	if sum, ok := pointer.(*ast.BinaryExpr); ok && label(sum) == "+" {
+		if n, ok := number(sum.Y); ok {
+			pointer, offset = sum.X, n
+		}
+	}
+	word := fmt.Sprintf("*(*uint%s)(unsafe.Add(nil, own_at+%d))", name[0], offset)
+	return fmt.Sprintf("{ own_at, own_new := %s, %s(%s); %s = %[4]s&^%s | uint%s(own_new)<<%s&%[5]s }",
+		f.text(pointer), strings.ToLower(name[1]), f.text(args[1]),
+		word, f.text(args[3]), name[0], f.text(args[2]))
 }
 
 // arguments returns the end of a call, with each further argument in a format.
@@ -135,11 +153,6 @@ func own_X__atomic_fetch_%sUint#(tls *libc.TLS, p uintptr, v uint#, _ int32) uin
 	return old
 }
 `
-	bitFieldTemplate = `
-func own_SetBitFieldPtr#%s(tls *libc.TLS, p uintptr, v %s, shift int, mask uint#) {
-	@p = @p&^mask | uint#(v)<<shift&mask
-}
-`
 )
 
 // maxVariadicArguments is more than any call in the engine has.
@@ -150,9 +163,6 @@ func libraryAdditions() string {
 	words := wordLibrary
 	for _, op := range [][2]string{{"add", "+"}, {"sub", "-"}, {"and", "&"}, {"or", "|"}, {"xor", "^"}} {
 		words += fmt.Sprintf(fetchTemplate, op[0], op[1])
-	}
-	for _, kind := range []string{"Uint8", "Int32", "Uint32", "Uint64"} {
-		words += fmt.Sprintf(bitFieldTemplate, kind, strings.ToLower(kind))
 	}
 	words = regexp.MustCompile(`@(\w)`).ReplaceAllString(words, "*(*uint#)(unsafe.Add(nil, $1))")
 	text := fixedLibrary

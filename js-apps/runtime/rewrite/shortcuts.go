@@ -13,6 +13,7 @@ const interpreter = "_JS_CallInternal"
 // expanded has the SHA-256 of the functions that this file repeats by hand.
 var expanded = map[string]string{
 	"_set_value":          "396169f05a7d49eae31536585886bdbd71b54836e86bac57d10c4c5b9e7eb01f",
+	"_lre_poll_timeout":   "9ded21d858eb505c720c9a27d8c505604b825b31597eb2af78093898905e0226",
 	"_js_poll_interrupts": "b90515b2b6335bdab3380ffd813bbc3bba178facb24d0f202c21090efdb601e2",
 }
 
@@ -47,14 +48,21 @@ const pollInterrupts = "*(*int32)(unsafe.Add(nil, %[1]s+424))--; " +
 // registers at the head of the loop, and so load them again after most instructions. It leaves a
 // variable whose address is taken on the stack.
 const keepInMemory = "_, _, _, _, _, _ = &caller_ctx, &this_obj1, &new_target, &argc, &argv, &rt; " +
-	"_, _, _, _, _, _, _, _ = &ctx10, &b1, &sf, &local_buf, &stack_buf, &arg_buf, &var_buf, &var_refs; "
+	"_, _, _, _, _ = &local_buf, &stack_buf, &arg_buf, &var_buf, &var_refs; " +
+	"_, _, _, _, _, _ = &ctx10, &b1, &sf, &bp, &p2, &v5; "
+
+// pollRegexp is the head of `if _lre_poll_timeout(tls, s) != 0`. That function counts once more,
+// and then fills the counter anew.
+const pollRegexp = "*(*int32)(unsafe.Add(nil, s+28))--; " +
+	"*(*int32)(unsafe.Add(nil, s+28)) <= 0 && _lre_poll_timeout(tls, s) != 0"
 
 var (
-	unionLiteral = newPattern("*(*TJSValueUnion)(unsafe.Pointer(&struct{ f A }{f: B}))")
-	expectation  = newPattern("libc.BoolInt64(!!(A)) != 0")
-	fmodCall     = newPattern("libc.Xfmod(tls, A, B)")
-	setValueCall = newPattern("_set_value(tls, A, B, C)")
-	pollCall     = newPattern("_js_poll_interrupts(tls, A) != 0")
+	unionLiteral   = newPattern("*(*TJSValueUnion)(unsafe.Pointer(&struct{ f A }{f: B}))")
+	expectation    = newPattern("libc.BoolInt64(!!(A)) != 0")
+	fmodCall       = newPattern("libc.Xfmod(tls, A, B)")
+	setValueCall   = newPattern("_set_value(tls, A, B, C)")
+	regexpPollCall = newPattern("_lre_poll_timeout(tls, s) != 0")
+	pollCall       = newPattern("_js_poll_interrupts(tls, A) != 0")
 )
 
 // shortcut returns a cheaper form of n, if there is one.
@@ -70,6 +78,10 @@ func (f *function) shortcut(n ast.Node) (string, bool) {
 	case *ast.CallExpr:
 		if m, ok := fmodCall.match(n); ok {
 			return "own_fmod(tls, " + f.text(m[0]) + ", " + f.text(m[1]) + ")", true
+		}
+	case *ast.AssignStmt:
+		if onlyMentionsVariables(n) { // dead code does not count against the inlining of a function
+			return "if false { " + f.src.splice(n, f.text) + " }", true
 		}
 	case *ast.LabeledStmt:
 		if f.decl.Name.Name == interpreter && n.Label.Name == "restart" {
@@ -88,10 +100,23 @@ func (f *function) shortcut(n ast.Node) (string, bool) {
 				f.expands(m[0]) {
 				return fmt.Sprintf(pollInterrupts, label(m[0]))
 			}
+			if _, ok := regexpPollCall.match(n.Cond); ok && n.Init == nil {
+				return pollRegexp
+			}
 			return f.condition(n.Cond)
 		}), true
 	}
 	return "", false
+}
+
+// onlyMentionsVariables reports `_, _ = a, b`, by which the translator avoids unused variables.
+func onlyMentionsVariables(s *ast.AssignStmt) bool {
+	for k, value := range s.Rhs {
+		if _, isVariable := value.(*ast.Ident); !isVariable || !isName(s.Lhs[k], "_") {
+			return false
+		}
+	}
+	return true
 }
 
 // expands reports whether a call with this context is expanded in place.
