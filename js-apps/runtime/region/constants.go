@@ -16,12 +16,15 @@ const maxConstantBytes = 192 << 10
 var constants struct {
 	memory  [maxConstantBytes]byte
 	used    uintptr
+	rare    Span               // of the globals that few calls read
 	globals map[uintptr][]byte // the engine's variables, by their offsets
 	isFinal bool
 }
 
 // Install is called by the rewritten engine. Its texts begin at Guard, and its globals end at end.
-func Install(f Form, texts string, end uintptr) {
+// Those from rare on are read by few calls.
+func Install(f Form, texts string, rare, end uintptr) {
+	constants.rare = Span{rare, int(end - rare)}
 	form, handleOffset = f, 0
 	copy(constants.memory[Guard:], texts)
 	constants.used, constants.globals = end, map[uintptr][]byte{}
@@ -43,6 +46,26 @@ var finalConstants = sync.OnceValue(func() []byte {
 	}
 	return constants.memory[Guard:roundUp(constants.used, PageSize)]
 })
+
+// restoreConstants undoes what a damaged engine may have written to those of a masked region. Half
+// of them are Unicode's tables, which wait until a call needs them.
+func (r *Region) restoreConstants() {
+	r.copyConstants(Guard, constants.rare.At)
+	r.copyConstants(constants.rare.End(), constants.used)
+	r.RareAreStale = true
+}
+
+// RestoreRare restores the rest of the constants.
+//
+//go:noinline
+func (r *Region) RestoreRare() {
+	r.copyConstants(constants.rare.At, constants.rare.End())
+	r.RareAreStale = false
+}
+
+func (r *Region) copyConstants(from, to uintptr) {
+	copy(r.mapping[Guard+from:], constants.memory[from:to])
+}
 
 func addConstant(content []byte) uintptr {
 	if constants.isFinal {

@@ -70,7 +70,7 @@ type Host struct {
 	Now func() time.Time
 }
 
-// Region is the memory and the trusted state of one engine. The fields up to Libc are for the
+// Region is the memory and the trusted state of one engine. The fields before Host are for the
 // rewritten engine, and the verifier of its machine code knows their offsets.
 type Region struct {
 	Mem           unsafe.Pointer
@@ -86,6 +86,8 @@ type Region struct {
 	Countdown int     // the calls until CheckDepth
 
 	Libc *libc.TLS // for libc's arithmetic
+	// RareAreStale makes the masked engine call RestoreRare before it reads a rare constant.
+	RareAreStale bool
 
 	Host Host
 	space

@@ -263,11 +263,11 @@ func (r *Region) Reset() {
 	if r.peak = r.top; size < r.extent {
 		r.moveTo(size) // after a failure it stays as large as it is
 	}
-	copy(r.mapping[2*Guard:], finalConstants())
+	r.restoreConstants()
 }
 
-// WipeUnused follows Reset, and wipes what only a damaged engine writes to: all but the constants
-// and the host's spans.
+// WipeUnused follows Reset, and wipes what only a damaged engine writes to. After it, all but the
+// host's spans is as in a new region.
 func (r *Region) WipeUnused() {
 	for _, s := range r.segments {
 		clear(r.Pages(s.Span))
@@ -275,7 +275,8 @@ func (r *Region) WipeUnused() {
 	if form != Masked {
 		return
 	}
-	clear(r.mapping[:2*Guard])
+	clear(r.mapping[:Guard])
+	r.copyConstants(0, roundUp(constants.used, PageSize))
 	for _, s := range r.free {
 		clear(r.Pages(s))
 	}

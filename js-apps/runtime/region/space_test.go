@@ -14,7 +14,7 @@ import (
 
 // newRegion returns a region as an engine of some form would have it, without limits.
 func newRegion(t *testing.T, f Form) *Region {
-	Install(f, "constant", Guard+PageSize)
+	Install(f, "constant", Guard+8, Guard+PageSize)
 	grant := func(int) bool { return true }
 	r := New(Host{MayMove: grant, MayUseStack: grant})
 	t.Cleanup(r.Close)

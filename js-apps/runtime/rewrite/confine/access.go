@@ -32,15 +32,10 @@ func (p *pass) accessText(n ast.Node) (string, bool) {
 		return "", false
 	}
 	switch n := n.(type) {
-	case *ast.Ident:
-		if at, ok := p.offsets[p.globalName(n)]; ok {
-			kind := p.typeText(p.info.TypeOf(n))
-			return fmt.Sprintf("(*(*%s)(unsafe.Add(%s, %d)))", kind, p.base(), at), true
-		}
-	case *ast.IndexExpr:
+	case *ast.Ident, *ast.IndexExpr:
 		// An element of an array is masked too, so that no proof needs Go's check of the index.
-		if at, ok := p.locate(n); ok {
-			kind := p.info.TypeOf(n)
+		if at, ok := p.locate(n.(ast.Expr)); ok {
+			kind := p.info.TypeOf(n.(ast.Expr))
 			return "(*(*" + p.typeText(kind) + ")(" + p.pointerText(n, at, kind) + "))", true
 		}
 	case *ast.CallExpr:
@@ -61,8 +56,8 @@ func (p *pass) accessText(n ast.Node) (string, bool) {
 // reinterpretedText rewrites T(unsafe.Pointer(&x)).
 func (p *pass) reinterpretedText(n *ast.CallExpr, to types.Type, x ast.Expr) string {
 	pointer, isPointer := to.(*types.Pointer)
-	if at, isGlobal := p.offsets[p.globalName(x)]; !isPointer && isGlobal {
-		return fmt.Sprintf("uintptr(%d)", at)
+	if at, isGlobal := p.globalOffset(x); !isPointer && isGlobal {
+		return at
 	} else if !isPointer {
 		return p.refuse(n, "it makes a number of one of Go's addresses")
 	}
@@ -94,14 +89,6 @@ func hasOnlyNumbers(t types.Type) bool {
 	return false
 }
 
-// base returns the expression for the region's address.
-func (p *pass) base() string {
-	if p.Masked {
-		return State + ".Mem"
-	}
-	return fixedBase
-}
-
 // pointerText returns Go's pointer to an object in the region. The constant is added after the
 // mask, so that the compiler folds it into the access.
 func (p *pass) pointerText(n ast.Node, at location, object types.Type) string {
@@ -110,11 +97,11 @@ func (p *pass) pointerText(n ast.Node, at location, object types.Type) string {
 	} else if !hasOnlyNumbers(object) {
 		return p.refuse(n, "it has one of Go's pointers in the region")
 	}
-	offset := "uint32(" + at.offset + ")"
+	base, offset := fixedBase, "uint32("+at.offset+")"
 	if p.Masked {
-		offset = "(" + at.offset + ")&" + State + ".Mask"
+		base, offset = State+".Mem", "("+at.offset+")&"+State+".Mask"
 	}
-	text := "unsafe.Add(" + p.base() + ", " + offset + ")"
+	text := "unsafe.Add(" + base + ", " + offset + ")"
 	if at.displacement == 0 {
 		return text
 	}
@@ -135,8 +122,7 @@ func (at location) plus(bytes int64) location {
 func (p *pass) locate(e ast.Expr) (at location, ok bool) {
 	switch e := ast.Unparen(e).(type) {
 	case *ast.Ident:
-		offset, ok := p.offsets[p.globalName(e)]
-		return location{offset: fmt.Sprintf("uintptr(%d)", offset)}, ok
+		at.offset, ok = p.globalOffset(e)
 	case *ast.StarExpr:
 		return p.locate(e.X)
 	case *ast.CallExpr:

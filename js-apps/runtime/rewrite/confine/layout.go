@@ -20,9 +20,9 @@ const (
 
 // layout has what the engine's pointers to globals and functions become.
 type layout struct {
-	offsets map[string]int64 // of the variables in the region
-	end     int64
-	tables  []*table
+	offsets   map[string]int64 // of the variables in the region
+	rare, end int64            // where those begin that isRare accepts, and where all end
+	tables    []*table
 }
 
 // table has the functions of one signature whose address is taken.
@@ -41,16 +41,59 @@ func (p *pass) layOut() {
 	texts := p.decls[textsVariable].(*ast.GenDecl).Specs[0].(*ast.ValueSpec).Values[0]
 	p.end = guard + int64(len(constant.StringVal(p.info.Types[texts].Value)))
 	p.offsets = map[string]int64{}
+	var rare []string
 	for _, name := range p.liveNames() {
 		p.forEachNode(name, func(n ast.Node) {
 			for _, e := range exposedOperands(n) {
-				p.placeGlobal(p.globalName(wholeVariable(e)))
+				if global := p.globalName(wholeVariable(e)); isRare(global) {
+					rare = append(rare, global)
+					p.checkRareUser(name, e)
+				} else {
+					p.placeGlobal(global)
+				}
 			}
 			if function := p.argumentsOf(n, pointerMaker); function != nil {
 				p.pointerTo(function[0])
 			}
 		})
 	}
+	p.rare = p.end
+	for _, name := range rare {
+		p.placeGlobal(name)
+	}
+}
+
+// isRare reports the large tables that few calls read, and to which the heap keeps no pointer. A
+// masked region restores them at their first use in a call, and not at each reset.
+func isRare(name string) bool {
+	return strings.HasPrefix(name, "_unicode_") || strings.HasPrefix(name, "_case_conv_") ||
+		name == "_js_atom_init" || name == "_js_std_class_def"
+}
+
+// rareOffset is the function through which the masked engine gets each offset of a rare table.
+const rareOffset = `
+func own_rare(tls *libc.TLS, at uintptr) uintptr {
+	if ` + State + `.RareAreStale { ` + State + `.RestoreRare() }
+	return at
+}
+`
+
+func (p *pass) checkRareUser(user string, table ast.Expr) {
+	if p.function(user) == nil && !isRare(user) {
+		p.refuse(table, "it could be read through "+user+" before it is restored")
+	}
+}
+
+// globalOffset returns the expression for the offset of n, if that is a variable in the region.
+func (p *pass) globalOffset(n ast.Node) (text string, ok bool) {
+	name := p.globalName(n)
+	at, ok := p.offsets[name]
+	if !ok {
+		return "", false
+	} else if p.Masked && p.inFunction && isRare(name) {
+		return fmt.Sprintf("own_rare(tls, %d)", at), true
+	}
+	return fmt.Sprintf("uintptr(%d)", at), true
 }
 
 // exposedOperands returns what a node writes, indexes, or takes the address of.
@@ -151,8 +194,10 @@ func (p *pass) installation() string {
 	form := "Wide"
 	if p.Masked {
 		form = "Masked"
+		out.WriteString(rareOffset)
 	}
-	fmt.Fprintf(&out, "func init() {\nregion.Install(region.%s, %s, %d)\n", form, textsVariable, p.end)
+	fmt.Fprintf(&out, "func init() {\nregion.Install(region.%s, %s, %d, %d)\n",
+		form, textsVariable, p.rare, p.end)
 	for _, t := range p.tables {
 		fmt.Fprintf(&out, "own_table%d = []%s{", t.number, p.typeText(t.signature))
 		for _, name := range t.functions {
