@@ -65,8 +65,11 @@ type Isolate struct {
 	heapLimit uint64
 	// args has copies of the arguments of the host functions in progress.
 	args []Value
+	// textBytes are those of the spans from mapText.
+	textBytes int
 	// copiedBytes are those of the texts and buffers that the host functions in progress have read.
 	copiedBytes uint64
+	planted     plantedState
 	permitted   permittedFuncs
 
 	run struct {

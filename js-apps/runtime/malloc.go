@@ -33,6 +33,7 @@ func engineMalloc(tls *libc.TLS, state uintptr, size lib.Tsize_t) uintptr {
 			return i.refuseBlock(r)
 		}
 	}
+	i.planted.beforeAllocation(i)
 	p := i.arena.alloc(int(size))
 	if p == 0 {
 		i.run.usage.Aborted = true

@@ -5,6 +5,8 @@ import (
 
 	lib "modernc.org/libquickjs"
 
+	// Only the rewritten engine calls it, but lists of a program's packages must have it.
+	_ "concordat/js-apps/runtime/clib"
 	"concordat/js-apps/runtime/region"
 )
 

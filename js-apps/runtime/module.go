@@ -141,7 +141,7 @@ func (i *Isolate) evalSource(name string, source []byte, flags int32) Value {
 	if !ok {
 		return i.ThrowOutOfMemory()
 	}
-	defer i.region.Unmap(text)
+	defer i.unmapText(text)
 	return Value(lib.XJS_Eval(i.tls, i.ctx, text.At, lib.Tsize_t(len(source)), cname, flags))
 }
 

@@ -50,6 +50,19 @@ var plantedFaults = []struct {
 		i.region.Move()
 		return Undefined
 	}},
+	{"moveAlways", func(i *Isolate, _ Value, _ [3]uintptr) Value {
+		i.planted.movesAlways = true
+		return Undefined
+	}},
+}
+
+type plantedState struct{ movesAlways bool }
+
+// beforeAllocation moves a masked region wherever it could grow, so that a stale pointer faults.
+func (s plantedState) beforeAllocation(i *Isolate) {
+	if s.movesAlways {
+		i.region.Move()
+	}
 }
 
 var plantedPointer = region.FuncPointer(engineCallPlanted)

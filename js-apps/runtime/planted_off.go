@@ -2,5 +2,9 @@
 
 package runtime
 
-// plantFaults does nothing outside tests: see planted.go.
+// Outside tests no fault is planted: see planted.go.
+type plantedState struct{}
+
+func (plantedState) beforeAllocation(*Isolate) {}
+
 func (i *Isolate) plantFaults() {}

@@ -32,12 +32,21 @@ func toScratch[T string | []byte](i *Isolate, text T) uintptr {
 	return i.scratch.At
 }
 
-// mapText copies a text and a NUL to a span of its own.
+// mapText copies a text and a NUL to a span of its own, until unmapText.
 func (i *Isolate) mapText(text []byte) (span region.Span, ok bool) {
+	if i.textBytes > i.arena.maxMapped { // the engine parses one text inside another, on and on
+		i.region.Halt(region.Damaged)
+	}
 	if span, ok = i.region.Map(len(text) + 1); ok {
+		i.textBytes += span.Size
 		writeCString(i, span.At, text)
 	}
 	return span, ok
+}
+
+func (i *Isolate) unmapText(span region.Span) {
+	i.textBytes -= span.Size
+	i.region.Unmap(span)
 }
 
 // withCString copies text and a NUL to memory that the engine can read, and calls use.
@@ -48,7 +57,7 @@ func (i *Isolate) withCString(text []byte, use func(addr uintptr)) bool {
 	}
 	span, ok := i.mapText(text)
 	if ok {
-		defer i.region.Unmap(span)
+		defer i.unmapText(span)
 		use(span.At)
 	}
 	return ok
