@@ -15,8 +15,9 @@ const PageSize = 4096
 
 // Image is the saved content of some memory. It is used by one goroutine at a time.
 type Image struct {
-	regions []region
-	tracker *writeTracker // nil if everything is copied
+	regions   []region
+	tracker   *writeTracker // nil if everything is copied
+	backwards bool          // the direction of the last copy
 }
 
 // region is one sequence of pages.
@@ -68,8 +69,22 @@ func (m *Image) Restore() {
 	if m.tracker != nil && m.tracker.restoreWritten(m.regions) {
 		return
 	}
+	// The processor's cache still has the end of the last copy, so this one begins there.
+	m.backwards = !m.backwards
 	for _, p := range m.regions {
-		copy(p.mem, p.saved)
+		if m.backwards {
+			p.copyBackwards()
+		} else {
+			copy(p.mem, p.saved)
+		}
+	}
+}
+
+func (p region) copyBackwards() {
+	const pieceBytes = 32 << 10
+	for end := len(p.saved); end > 0; end -= pieceBytes {
+		start := max(end-pieceBytes, 0)
+		copy(p.mem[start:end], p.saved[start:end])
 	}
 }
 
