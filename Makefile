@@ -311,7 +311,7 @@ bench-large: bench-sections ## the section large: a state of five times the memo
 bench-growth: SECTIONS = growth
 bench-growth: bench-sections ## the section growth: up to ten million keys (an hour, 30 GB of disk)
 
-bench-gate: need-go ## fail when a core workload costs more than a tenth more CPU than in BASE (default origin/main)
+bench-gate: need-go ## fail when a core workload costs more than a tenth more CPU than in BASE (default origin/main); scripts have limits of their own
 	@$(BENCH) -gate $(BASE) -seconds 0.4 -rounds 3 $(BENCH_ARGS)
 
 bench: build ## for tuning: many shapes of load beside a bare TLS echo

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"concordat/js-apps/runtime"
 	"concordat/tests/bench/machine"
 	"concordat/tests/revision"
 )
@@ -16,10 +17,22 @@ import (
 // maxCPURatio bounds the CPU time of a transaction, compared with before.
 const maxCPURatio = 1.10
 
+// Scripts pay for the confinement of their engine. The handlers are always compared with the last
+// release without it, and their geometric mean has the limit.
+const (
+	maxShortCallRatio     = 1.2
+	maxHandlerRatio       = 1.15
+	maxMaskedHandlerRatio = 1.3
+	unconfinedVersion     = "0.4.0"
+)
+
 // runGate compares this working copy with another revision. Services of both run side by side and
 // take turns, so that other load on the machine affects both.
 func runGate(base, only string, rounds int, length time.Duration) error {
 	old, err := revision.Build(".", base, "./tests/bench")
+	if err == nil && rounds == 0 {
+		_, err = buildUnconfined()
+	}
 	if err != nil || rounds == 0 { // the rest is measured when the machine is quiet
 		return err
 	}
@@ -31,7 +44,34 @@ func runGate(base, only string, rounds int, length time.Duration) error {
 		}
 		list = append(list, more...)
 	}
-	return reportRegressions(os.Stdout, base, list)
+	handlers, err := sectionRun{
+		only: only, rounds: rounds, length: length / 2, baseName: unconfinedVersion,
+		buildBase: buildUnconfined,
+	}.measureHandlers()
+	return errors.Join(reportRegressions(os.Stdout, base, list), err,
+		reportHandlers(os.Stdout, handlers, runtime.Form() == runtime.MaskedForm))
+}
+
+func buildUnconfined() (string, error) {
+	return revision.Build(".", revision.Fourth, "./tests/bench")
+}
+
+// reportHandlers writes the table of measureHandlers, and fails if their mean is above its limit.
+func reportHandlers(w io.Writer, list []*costRatio, masked bool) error {
+	if len(list) == 0 {
+		return nil
+	}
+	if err := printRatios(w, list); err != nil || len(list) <= len(handlerNames) {
+		return err // only all of them have a mean
+	}
+	limit := maxHandlerRatio
+	if masked {
+		limit = maxMaskedHandlerRatio
+	}
+	if mean := list[len(handlerNames)]; mean.ratios[0] > limit {
+		return fmt.Errorf("%s is %.2f, above its limit of %g", mean.name, mean.ratios[0], limit)
+	}
+	return nil
 }
 
 // compareBinaries measures all rows of a scenario on a service of each binary.

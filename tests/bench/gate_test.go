@@ -2,8 +2,11 @@ package main
 
 import (
 	"io"
+	"slices"
 	"strings"
 	"testing"
+
+	"concordat/tests/fixture"
 )
 
 func TestGateReportsRegressions(t *testing.T) {
@@ -41,5 +44,17 @@ func TestScatteredRequestsCoverAllKeys(t *testing.T) {
 	}
 	if len(sample) != keys {
 		t.Errorf("%d of %d keys were asked for", len(sample), keys)
+	}
+}
+
+func TestEachFormOfTheEngineHasItsLimit(t *testing.T) {
+	for _, c := range []struct {
+		ratio          float64
+		masked, passes bool
+	}{{1.15, false, true}, {1.16, false, false}, {1.3, true, true}, {1.31, true, false}} {
+		row := newCostRatio("handlers")
+		row.recordRound([2]float64{1, c.ratio})
+		list := slices.Repeat([]*costRatio{row}, len(handlerNames)+1)
+		fixture.Equal(t, reportHandlers(new(strings.Builder), list, c.masked) == nil, c.passes, c)
 	}
 }

@@ -38,8 +38,9 @@ type sectionRun struct {
 	plots  string // their folder; "" for none
 	// program is the concordat that the section sites runs.
 	program string
-	// buildBase returns this program as it was in baseVersion.
+	// buildBase returns this program as it was in baseVersion, or in baseName if that is set.
 	buildBase    func() (string, error)
+	baseName     string
 	shapes       []peers.Shape // of readers and writers
 	tableSizes   []int
 	transactions int // of the history

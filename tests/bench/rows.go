@@ -91,8 +91,8 @@ func gatedScenarios() []scenario {
 			committedWriteRow(committedWrite, manyConns...), writeRow(nativeWrite, manyConns...),
 			writeRow(nativeWrite+", pipelined", pipelined),
 			{name: nativeRead, request: readRequests(""), shapes: manyConns},
-			{name: jsWrite, request: logWriteRequests("/app"), shapes: manyConns},
-			{name: jsRead, request: logReadRequests("/app"), shapes: manyConns},
+			shortCallRow(jsWrite, logWriteRequests("/app"), manyConns),
+			shortCallRow(jsRead, logReadRequests("/app"), manyConns),
 			tailLatencyRow(jsWrite, logWriteRequests("/app")),
 			tailLatencyRow(jsRead, logReadRequests("/app")),
 		}},
@@ -111,6 +111,11 @@ func gatedScenarios() []scenario {
 			maxRatio: maxMemoryRatio,
 		}}},
 	})
+}
+
+// shortCallRow is a request that runs a short script.
+func shortCallRow(name string, request func(conn, i int) []byte, shapes []peers.Shape) benchRow {
+	return benchRow{name: name, request: request, shapes: shapes, maxRatio: maxShortCallRatio}
 }
 
 // withElapsedTime measures a row by the clock.
@@ -142,10 +147,10 @@ func everydayScenarios() []scenario {
 		}}},
 		{"", one, nil, []benchRow{{name: "ballot after 30 others", figure: measureBallotCPU}}},
 		{"", large, nil, []benchRow{
-			{name: "call of a small application", request: callRequests("small"), shapes: single},
+			shortCallRow("call of a small application", callRequests("small"), single),
 		}},
 		{"", large, nil, []benchRow{
-			{name: "call of a 7 MB application", request: callRequests("large"), shapes: single},
+			shortCallRow("call of a 7 MB application", callRequests("large"), single),
 		}},
 	}
 }

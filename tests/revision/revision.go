@@ -20,8 +20,9 @@ const (
 )
 
 // buildScript builds the package $2 as the file $1, with the engine for JavaScript that the
-// revision's make build has.
+// revision's make build has. Earlier revisions have one rewritten engine for all platforms.
 const buildScript = `flags=
+if [ "${ENGINE:-}" = masked ]; then ENGINE=rewritten; fi
 if [ -e js-apps/runtime/engineflags ]; then flags=$(js-apps/runtime/engineflags); fi
 go build $flags -trimpath -o "$1" "$2"`
 
