@@ -1,10 +1,10 @@
 // Package runtime is a thin binding of the JavaScript engine, QuickJS 2026-06-04 as
 // modernc.org/libquickjs translates it to Go. No other package imports the engine. Releases
-// have a faster copy of it: see the command rewrite.
+// have a confined and faster copy of it: see the command rewrite.
 //
 // # Isolates
 //
-// An Isolate is one interpreter with its own heap and its own globals. All of its memory is in one
+// An Isolate is one interpreter with its own heap and its own globals. Its heap is in one
 // arena. So its content can be saved as a baseline once its modules are loaded (package image), and
 // restored: every request of a pool starts from the same bytes, whatever the one before did. To
 // close an isolate, its arena is unmapped; nothing is freed piece by piece.
@@ -26,9 +26,10 @@
 //
 // # Faults
 //
-// The translated engine is as unsafe as C. A fault inside it is a Go panic here: Run recovers it,
-// marks the isolate dead and returns ErrCrashed. The isolate must then be closed. Other isolates
-// are not affected. In an enclave it would end the process, so no limit may lead to one.
+// The translated engine is as unsafe as C. The rewritten one can damage only its own isolate's
+// memory, which the host does not trust: see package region. A fault or a panic inside the engine
+// is recovered by Run, which marks the isolate dead and returns ErrCrashed. The isolate must then
+// be closed. In an enclave a fault would end the process, so the masked form has none.
 //
 // # Goroutines
 //
