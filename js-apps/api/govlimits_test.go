@@ -163,9 +163,14 @@ var oddThrowables = map[string]string{
 	"ccf.kv['public:ccf.gov.t']": `{"_map_name":"public:ccf.gov.t"}`,
 }
 
+// tightMemory is tightLimits for tests that are not about time.
+var tightMemory = api.Limits{
+	HeapBytes: tightLimits.HeapBytes, StackBytes: tightLimits.StackBytes, Time: time.Minute,
+}
+
 // Every thrown value becomes a reason that members can read.
 func TestOddThrows(t *testing.T) {
-	run := runner(t, api.NewScriptsWithin(tightLimits))
+	run := runner(t, api.NewScriptsWithin(tightMemory))
 	for value, want := range oddThrowables {
 		_, err := run(tightLimits, "export function f() { throw "+value+" }")
 		var e *api.ScriptError
@@ -210,7 +215,7 @@ func TestTopLevelThrowsAreSwallowed(t *testing.T) {
 
 // Options of a service raise the limits of scripts and never lower them.
 func TestLimitsOnlyGrow(t *testing.T) {
-	script := runner(t, api.NewScriptsWithin(tightLimits))
+	script := runner(t, api.NewScriptsWithin(tightMemory))
 	run := func(l api.Limits, body string) error {
 		return fixture.Err(script(l, "export function f() { "+body+" }"))
 	}
@@ -231,6 +236,7 @@ func TestLimitsOnlyGrow(t *testing.T) {
 			t.Errorf("%s: %v", x.name, err)
 		}
 	}
+	script = runner(t, api.NewScriptsWithin(tightLimits))
 	var e *api.ScriptError
 	start := time.Now()
 	if err := run(api.Limits{Time: time.Second}, "for (;;) ;"); !errors.As(err, &e) ||

@@ -62,11 +62,11 @@ func TestTheMeterSeesAllMemoryOfACall(t *testing.T) {
 }
 
 func TestIdleInterpretersStayWithinTheirMemory(t *testing.T) {
-	const counter = script(`const kept = new Uint8Array(1e7); let calls = 0;
+	const counter = script(`const kept = new Uint8Array(14e6); let calls = 0;
 		export function f() { return {body: ++calls} }`)
 	apps := api.NewApps()
 	defer apps.Close()
-	apps.MaxIdleBytes = 30 << 20 // two of them
+	apps.MaxIdleBytes = 40 << 20 // two of them, in each form of the engine
 	for _, step := range []struct{ key, calls string }{
 		{"a", "1"}, {"b", "1"}, {"a", "2"}, {"c", "1"}, {"a", "3"}, {"b", "1"},
 	} {

@@ -211,7 +211,10 @@ func TestLocalTimeIsUTC(t *testing.T) {
 	}
 	const zone = "IST-5:30"
 	want := probe("engine", "UTC0")
-	if strings.Join(probe("engine", zone), "") == strings.Join(want, "") {
+	ignoresZone := strings.Join(probe("engine", zone), "") == strings.Join(want, "")
+	if runtime.Form() != runtime.PlainForm {
+		fixture.Equal(t, ignoresZone, true, "a confined engine knows no zone")
+	} else if ignoresZone {
 		fixture.Missing(t, "time zones by TZ")
 	}
 	for _, who := range []string{"governance", "application", "policy"} {

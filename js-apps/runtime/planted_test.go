@@ -141,12 +141,12 @@ func TestPlantedCallsNeedTheirSignature(t *testing.T) {
 }
 
 func TestPlantedIdentityIsIgnored(t *testing.T) {
-	for forged := range 4 {
+	for number := range 4 {
 		v := newVictim(t) // the earlier ones are still open
-		v.State = HostFunc(func(i *Isolate, _ Value, _ []Value) Value { return Bool(i == v.Isolate) })
+		v.State = HostFunc(func(*Isolate, Value, []Value) Value { return Int(int32(number)) })
 		fixture.Equal(t, v.run("for (const at of [%d, %d, %d, %d]) write(at, %d); 'x'.repeat(1e6); host()",
 			v.ctx+offsetOf[lib.TJSContext]("Fuser_opaque"), v.runtimeField("Fuser_opaque"),
-			v.runtimeField("Finterrupt_opaque"), v.allocatorField("Fopaque"), forged/2), "true")
+			v.runtimeField("Finterrupt_opaque"), v.allocatorField("Fopaque"), number/2), fmt.Sprint(number))
 	}
 }
 
@@ -251,8 +251,11 @@ func TestPlantedReadsFindNothingOfEarlierCalls(t *testing.T) {
 		v := newVictim(t)
 		script := fmt.Sprintf(`(() => { const a = [];
 			for (let n = 1; n < %d / 8; n *= 2) a.push(%q.repeat(n), %[2]q.repeat(n), %[2]q.repeat(n));
-			try { null[a[0]] } catch {} return a })()`, length, canary)
-		fixture.Equal(t, v.runHost(script, func([]Value) Value { return v.String(canary) }), canary)
+			return a })()`, length, canary)
+		fixture.Equal(t, v.runHost(script, func([]Value) Value {
+			v.region.PopFrame(v.pushValues([]Value{Float(math.Float64frombits(canaryWord))}))
+			return v.String(canary)
+		}), canary)
 		fixture.Equal(t, bytes.Contains(v.writable(), []byte(canary)), true)
 		v.Reset()
 		fixture.Equal(t, bytes.Index(v.writable(), []byte(canary)), -1, length)
@@ -298,7 +301,6 @@ func TestPlantedMovesLeaveViewsAndArgumentsIntact(t *testing.T) {
 
 // A bare isolate has the engine's own Date, which a damaged script can reach in any isolate.
 func TestPlantedDateHasOnlyTheOwnersClock(t *testing.T) {
-	t.Setenv("TZ", "EST5")
 	v := newVictim(t)
 	fixture.Equal(t, v.run("Date.now()"), "0")
 	v.Clock = func(*Isolate) time.Time { return time.UnixMilli(86_400_123) }
