@@ -224,6 +224,10 @@ func withRightsCheck(name string, args int, writes bool, f kvFunc) runtime.HostF
 // means that an exception is pending.
 func (it *interpreter) permittedTable(h *tableHandle, method string,
 	writes bool) (t *openTable, ok bool) {
+	if it.call.noTables { // only a damaged engine finds the methods of a handle
+		it.throwHostError("This script has no tables")
+		return nil, false
+	}
 	if h.state != nil && h.call != it.call {
 		it.iso.Throw(runtime.TypeError,
 			"Historical state of an earlier request is no longer available")
@@ -399,7 +403,7 @@ func (it *interpreter) buildHandle(h *tableHandle, r tableRights) runtime.Value 
 		allowed := r.read && !m.writes || r.write && m.writes
 		ok = ok && i.Set(obj, m.name, it.methodFunction(k, allowed, r.explanation))
 	}
-	ok = ok && i.DefineGetter(obj, nameSize, runtime.Dup(i.Retained(sizeGetterIndex)), 0)
+	ok = ok && i.DefineGetter(obj, nameSize, i.Dup(i.Retained(sizeGetterIndex)), 0)
 	if !ok {
 		i.Free(obj)
 		return runtime.Exception
@@ -410,7 +414,7 @@ func (it *interpreter) buildHandle(h *tableHandle, r tableRights) runtime.Value 
 func (it *interpreter) methodFunction(k int, allowed bool, why string) runtime.Value {
 	i, m := it.iso, &handleMethods[k]
 	if allowed {
-		return runtime.Dup(i.Retained(firstMethodIndex + k))
+		return i.Dup(i.Retained(firstMethodIndex + k))
 	}
 	if why == readOnlyExplanation {
 		return i.Index(i.Retained(deniedMethodsIndex), k)
@@ -479,7 +483,7 @@ func kvSet(i *runtime.Isolate, c *callState, this runtime.Value, t *openTable,
 		return i.ThrowOutOfMemory()
 	}
 	t.m.Put(key, value)
-	return runtime.Dup(this)
+	return i.Dup(this)
 }
 
 func kvDelete(i *runtime.Isolate, _ *callState, t *openTable, key []byte) runtime.Value {
