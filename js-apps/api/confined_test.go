@@ -18,7 +18,8 @@ func castPlanted(t *testing.T, s *Scripts, r *Record, expression string) (Value,
 		Name: "ballot", Source: "export const vote = () => " + expression, Export: "vote",
 		ArgsDigest: &ledger.Digest{},
 	}
-	return s.Run(t.Context(), ballot, nil, &Host{Tx: EmptyTx(t), Access: GovRO, Record: r}, DefaultLimits)
+	return s.Run(t.Context(), ballot, nil,
+		&Host{Tx: EmptyTx(t), Access: GovRO, Record: r}, DefaultLimits)
 }
 
 func TestPlantedWritesOfABallotAreGoneForTheNext(t *testing.T) {
@@ -61,7 +62,8 @@ func TestPlantedPanicsKeepNothing(t *testing.T) {
 			return { body: calls };
 		}`}
 	call := func(query string) *Response {
-		return fixture.Must(apps.Call(t.Context(), reused, app, DefaultOptions(), &Request{Query: query},
+		return fixture.Must(apps.Call(t.Context(), reused, app,
+			DefaultOptions(), &Request{Query: query},
 			&Host{Tx: EmptyTx(t)}))(t)
 	}
 	fixture.Equal(t, *call("forge").Error, Failure{HTTPMessage: messageCrashed, DropWrites: true})
@@ -81,7 +83,8 @@ func TestPlantedMovesChangeNoResponse(t *testing.T) {
 	}`}
 	body := "[" + strings.Repeat(`{"text":"`+strings.Repeat("é", 900)+`"},`, 40) + "1.5]"
 	for range 2 {
-		out := fixture.Must(apps.Call(t.Context(), F, app, DefaultOptions(), &Request{Body: []byte(body)},
+		out := fixture.Must(apps.Call(t.Context(), F, app,
+			DefaultOptions(), &Request{Body: []byte(body)},
 			&Host{Tx: EmptyTx(t)}))(t)
 		fixture.Equal(t, string(out.Body), body, out.Error)
 	}

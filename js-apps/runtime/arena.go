@@ -168,7 +168,8 @@ func (a *arena) allocLarge(n int) uintptr {
 		a.large = append(a.large, region.Span{})
 	}
 	a.large[i] = m
-	*region.At[uint64](a.region, m.At) = largeFlag | uint64(m.Size/pageSize)<<largeIndexBits | uint64(i)
+	*region.At[uint64](a.region, m.At) =
+		largeFlag | uint64(m.Size/pageSize)<<largeIndexBits | uint64(i)
 	return m.At + headerBytes
 }
 
@@ -208,7 +209,8 @@ func (a *arena) saveBaseline() error {
 	}
 	s := &arenaBaseline{
 		chunks: len(a.chunks), cur: a.cur, end: a.end, free: a.freeLists,
-		large: slices.Clone(a.large), spans: slices.Concat(a.chunks, a.large), moves: a.region.Moves(),
+		large: slices.Clone(a.large), spans: slices.Concat(a.chunks, a.large),
+		moves: a.region.Moves(),
 	}
 	last := &s.spans[len(a.chunks)-1]
 	last.Size = roundUp(int(a.cur-last.At), pageSize)

@@ -27,7 +27,8 @@ func (i *Isolate) NewArrayOf(values ...Value) Value {
 	}
 	copy(sliceAt[Value](i, elements, len(values)), values)
 	n := uint32(len(values))
-	*ptrAt[arrayFields](i, array.ptr()+unionOffset) = arrayFields{size: n, values: elements, count: n}
+	*ptrAt[arrayFields](i, array.ptr()+unionOffset) =
+		arrayFields{size: n, values: elements, count: n}
 	// The first property is length.
 	*ptrAt[Value](i, ptrAt[lib.TJSObject](i, array.ptr()).Fprop) = Int(int32(n))
 	return array

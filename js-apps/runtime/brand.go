@@ -15,7 +15,8 @@ func (i *Isolate) ClassName(v Value) Value {
 	case lazyClassID:
 		return i.String("Object")
 	}
-	return Value(lib.XJS_AtomToString(i.tls, i.ctx, ptrAt[lib.TJSClass](i, i.classAt(id)).Fclass_name))
+	return Value(lib.XJS_AtomToString(i.tls, i.ctx,
+		ptrAt[lib.TJSClass](i, i.classAt(id)).Fclass_name))
 }
 
 // classAt returns the engine's pointer to a class.

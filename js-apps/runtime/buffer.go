@@ -33,6 +33,7 @@ func engineFreeShared(tls *libc.TLS, ctx, p uintptr) { lib.Xjs_free(tls, ctx, p)
 
 // NewBuffer makes an ArrayBuffer with a copy of data.
 func (i *Isolate) NewBuffer(data []byte) Value {
+	defer i.release(i.hold(len(data)))
 	p := lib.Xjs_malloc(i.tls, i.ctx, lib.Tsize_t(max(len(data), 1)))
 	if p == 0 {
 		return Exception

@@ -27,7 +27,9 @@ var (
 	className       = region.ConstantText("Object")
 	freeSlotPointer = region.FuncPointer(engineFreeSlot)
 
-	slotClassDef   = region.Constant(lib.TJSClassDef{Fclass_name: className, Ffinalizer: freeSlotPointer})
+	slotClassDef = region.Constant(lib.TJSClassDef{
+		Fclass_name: className, Ffinalizer: freeSlotPointer,
+	})
 	exoticClassDef = region.Constant(lib.TJSClassDef{
 		Fclass_name: className, Ffinalizer: freeSlotPointer,
 		Fexotic: region.Constant(lib.TJSClassExoticMethods{
@@ -157,6 +159,7 @@ func engineExoticGet(tls *libc.TLS, _, desc uintptr, obj lib.TJSValue, atom lib.
 	if !ok {
 		return -1
 	}
+	defer i.release(i.hold(len(name)))
 	v := get.(GetFunc)(name)
 	if v.IsException() {
 		return -1

@@ -65,8 +65,8 @@ type Isolate struct {
 	heapLimit uint64
 	// args has copies of the arguments of the host functions in progress.
 	args []Value
-	// textBytes are those of the spans from mapText.
-	textBytes int
+	// heldBytes is the count of hold.
+	heldBytes int
 	// copiedBytes are those of the texts and buffers that the host functions in progress have read.
 	copiedBytes uint64
 	planted     plantedState

@@ -4,6 +4,8 @@ import (
 	"errors"
 
 	lib "modernc.org/libquickjs"
+
+	"concordat/js-apps/runtime/region"
 )
 
 // Meter is called before a call takes more memory, with all that it will then have, in bytes. If it
@@ -122,3 +124,15 @@ func (i *Isolate) mayHoldCopies() bool {
 	}
 	return i.requestMemory(int(i.copiedBytes))
 }
+
+// hold counts bytes that the host keeps during a call of the engine that runs no script, until
+// release gets the result. A damaged engine could call the host again there, on and on.
+func (i *Isolate) hold(bytes int) int {
+	if i.heldBytes > i.arena.maxMapped {
+		i.region.Halt(region.Damaged)
+	}
+	i.heldBytes += bytes
+	return bytes
+}
+
+func (i *Isolate) release(bytes int) { i.heldBytes -= bytes }

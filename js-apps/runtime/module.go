@@ -97,6 +97,7 @@ func engineLoad(tls *libc.TLS, _, name, _ uintptr) uintptr {
 // LoadModule compiles a module and everything it imports; !ok means that there is no such module.
 // It runs no code of them.
 func (i *Isolate) LoadModule(name string) (m Value, ok bool) {
+	defer i.release(i.hold(len(name)))
 	i.watchdog.loading.Add(1)
 	defer i.watchdog.loading.Add(-1)
 	if i.modules.code != nil {

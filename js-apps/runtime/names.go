@@ -150,7 +150,8 @@ func (i *Isolate) atomBucketLen(atom lib.TJSAtom) (n int) {
 		return *ptrAt[lib.TJSString](i, *ptrAt[uintptr](i, atoms+8*uintptr(atom)))
 	}
 	buckets := ptrAt[lib.TJSRuntime](i, i.rt).Fatom_hash
-	bucket := text(atom).F__ccgo4 & atomHashMask % uint32(ptrAt[lib.TJSRuntime](i, i.rt).Fatom_hash_size)
+	bucket := text(atom).F__ccgo4 & atomHashMask %
+		uint32(ptrAt[lib.TJSRuntime](i, i.rt).Fatom_hash_size)
 	for at := *ptrAt[uint32](i, buckets+4*uintptr(bucket)); at != 0; n++ {
 		at = text(at).Fhash_next
 	}

@@ -55,7 +55,8 @@ type victim struct {
 }
 
 func newVictim(t *testing.T) *victim {
-	v := &victim{newTestIsolate(t), t, Limits{HeapBytes: 8 << 20, StackBytes: 1 << 20, Time: time.Minute}}
+	limits := Limits{HeapBytes: 8 << 20, StackBytes: 1 << 20, Time: time.Minute}
+	v := &victim{newTestIsolate(t), t, limits}
 	v.run("Object.assign(globalThis, planted)")
 	v.SetText(v.Global(), "host", v.NewFunction(hostCall, namePlanted, 0))
 	fixture.Check(t, v.SaveBaseline())
@@ -135,7 +136,9 @@ func TestPlantedAccessesWrapAround(t *testing.T) {
 
 func TestPlantedCallsNeedTheirSignature(t *testing.T) {
 	fixture.Equal(t, newVictim(t).run("call(%d, 0)", freeSharedPointer), "undefined")
-	for _, pointer := range []uintptr{0, freeBufferPointer, freeSharedPointer + 1<<32, freeSharedPointer + 999} {
+	for _, pointer := range []uintptr{
+		0, freeBufferPointer, freeSharedPointer + 1<<32, freeSharedPointer + 999,
+	} {
 		fixture.Contains(t, newVictim(t).run("call(%d, 0)", pointer), "index out of range")
 	}
 }
@@ -210,7 +213,8 @@ func TestPlantedCyclesEndTheHostsLoops(t *testing.T) {
 	v = newVictim(t)
 	fixture.Equal(t, v.runHost("() => () => 0", func(args []Value) Value {
 		code := v.opaque(args[0])
-		lib.XPlantedWrite(v.tls, ptrAt[lib.TJSFunctionBytecode](v.Isolate, code).Fcpool, uint64(code))
+		lib.XPlantedWrite(v.tls,
+			ptrAt[lib.TJSFunctionBytecode](v.Isolate, code).Fcpool, uint64(code))
 		v.noteFrames(taggedValue(lib.EJS_TAG_FUNCTION_BYTECODE, uint64(code)))
 		return Undefined
 	}), outOfStack, "code that contains itself")
@@ -244,6 +248,29 @@ func TestPlantedRepetitionTakesBoundedMemory(t *testing.T) {
 			return Undefined
 		}), damaged, name)
 	}
+}
+
+// A damaged engine can call the host again while that holds a name, also where no script runs.
+func TestPlantedNestingHoldsBoundedNames(t *testing.T) {
+	v, depth := newVictim(t), 0
+	again := func(script string) {
+		if depth++; depth%100 != 0 {
+			v.Eval("again", script)
+		}
+	}
+	v.SetText(v.Global(), "tables", v.NewExotic(func(string) Value {
+		again("tables[name]")
+		return Undefined
+	}))
+	fixture.Equal(t, v.run("var name = 'x'.repeat(1e6); tables[name]"), damaged)
+
+	v = newVictim(t)
+	name := v.newCString(strings.Repeat("x", 1e6))
+	v.SetModules(func(string) ([]byte, bool) { again("host()"); return nil, false }, nil)
+	fixture.Equal(t, v.runHost("", func([]Value) Value {
+		engineLoad(v.tls, 0, name, 0)
+		return Undefined
+	}), damaged)
 }
 
 func TestPlantedReadsFindNothingOfEarlierCalls(t *testing.T) {
@@ -291,7 +318,8 @@ func TestPlantedMovesLeaveViewsAndArgumentsIntact(t *testing.T) {
 	fixture.Equal(t, v.runHost("Uint8Array.of(7), move, 8", func(args []Value) Value {
 		view, _ := v.Bytes(args[0])
 		frame := ptrAt[lib.TJSRuntime](v.Isolate, v.rt).Fcurrent_stack_frame
-		lib.XPlantedWrite(v.tls, ptrAt[lib.TJSStackFrame](v.Isolate, frame).Farg_buf+2*valueBytes, 9)
+		lib.XPlantedWrite(v.tls,
+			ptrAt[lib.TJSStackFrame](v.Isolate, frame).Farg_buf+2*valueBytes, 9)
 		v.Call(args[1], Undefined)
 		return v.NewArrayOf(Int(int32(view[0])), args[2])
 	}), "7,8")

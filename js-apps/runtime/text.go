@@ -34,24 +34,22 @@ func toScratch[T string | []byte](i *Isolate, text T) uintptr {
 
 // mapText copies a text and a NUL to a span of its own, until unmapText.
 func (i *Isolate) mapText(text []byte) (span region.Span, ok bool) {
-	if i.textBytes > i.arena.maxMapped { // the engine parses one text inside another, on and on
-		i.region.Halt(region.Damaged)
-	}
 	if span, ok = i.region.Map(len(text) + 1); ok {
-		i.textBytes += span.Size
+		i.hold(span.Size)
 		writeCString(i, span.At, text)
 	}
 	return span, ok
 }
 
 func (i *Isolate) unmapText(span region.Span) {
-	i.textBytes -= span.Size
+	i.release(span.Size)
 	i.region.Unmap(span)
 }
 
 // withCString copies text and a NUL to memory that the engine can read, and calls use.
 func (i *Isolate) withCString(text []byte, use func(addr uintptr)) bool {
 	if len(text) < scratchBytes {
+		defer i.release(i.hold(len(text)))
 		use(toScratch(i, text))
 		return true
 	}
@@ -67,6 +65,7 @@ func (i *Isolate) withCString(text []byte, use func(addr uintptr)) bool {
 // Other invalid bytes become U+FFFD.
 func (i *Isolate) String(text string) Value {
 	if len(text) < scratchBytes {
+		defer i.release(i.hold(len(text)))
 		return Value(lib.XJS_NewStringLen(i.tls, i.ctx, toScratch(i, text), lib.Tsize_t(len(text))))
 	}
 	return i.StringFromBytes([]byte(text))
@@ -221,6 +220,7 @@ func (i *Isolate) parseUncheckedJSON(text []byte, name string) Value {
 
 // newCString copies text to the engine's heap; 0 means that an exception is pending.
 func (i *Isolate) newCString(text string) uintptr {
+	defer i.release(i.hold(len(text)))
 	p := lib.Xjs_malloc(i.tls, i.ctx, lib.Tsize_t(len(text)+1))
 	if p != 0 {
 		writeCString(i, p, text)

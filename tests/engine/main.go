@@ -88,7 +88,8 @@ func compareOutcomes() error {
 		return err
 	}
 	lines := bufio.NewScanner(out)
-	if !lines.Scan() || lines.Text() == string(runtime.PlainForm) || runtime.Form() != runtime.PlainForm {
+	if !lines.Scan() || lines.Text() == string(runtime.PlainForm) ||
+		runtime.Form() != runtime.PlainForm {
 		return errors.New("-against wants a plain build that names a rewritten one")
 	}
 	var r runner

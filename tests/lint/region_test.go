@@ -64,7 +64,8 @@ func rawAccesses(t *testing.T, source string) (lines []int) {
 		case *ast.ImportSpec:
 			isRaw = n.Path.Value == `"unsafe"` && n.Name.String() != "_"
 		case *ast.CallExpr:
-			isRaw = regionAccessor.MatchString(types.ExprString(n.Fun)) && !isUsedOnTheSpot(n, outer)
+			isRaw = regionAccessor.MatchString(types.ExprString(n.Fun)) &&
+				!isUsedOnTheSpot(n, outer)
 		}
 		if isRaw {
 			lines = append(lines, fset.Position(n.Pos()).Line)
@@ -84,7 +85,8 @@ func isUsedOnTheSpot(access ast.Node, outer []ast.Node) (dereferenced bool) {
 		case *ast.CallExpr:
 			return dereferenced || slices.Contains(immediateUsers, types.ExprString(n.Fun))
 		case *ast.AssignStmt: // Go finds the place before it calls what is on the right
-			return dereferenced && (access.Pos() > n.TokPos || !strings.Contains(types.ExprString(n.Rhs[0]), "lib.X"))
+			return dereferenced &&
+				(access.Pos() > n.TokPos || !strings.Contains(types.ExprString(n.Rhs[0]), "lib.X"))
 		default:
 			return dereferenced
 		}

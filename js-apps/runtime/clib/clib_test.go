@@ -75,7 +75,8 @@ func FuzzFormat(f *testing.F) {
 func TestTextsAndMemory(t *testing.T) {
 	r := newRegion(t)
 	fixture.SlicesEqual(t, []uintptr{
-		Strchr(r, textAt, '/'), Strrchr(r, textAt, '/'), Strchr(r, textAt, 0), Strchr(r, textAt, 'x'),
+		Strchr(r, textAt, '/'), Strrchr(r, textAt, '/'),
+		Strchr(r, textAt, 0), Strchr(r, textAt, 'x'),
 	}, []uintptr{textAt + 1, textAt + 3, textAt + 5, 0})
 	Memset(r, resultAt, 'x', 9000)
 	Memmove(r, resultAt, textAt, 5)

@@ -16,9 +16,9 @@ func At[T any](r *Region, p uintptr) *T {
 	return (*T)(unsafe.Add(r.Mem, p&r.Mask))
 }
 
-// Bytes returns n bytes at an offset, or halts.
+// Bytes returns n bytes at an offset, or halts. As in C, any offset will do for none.
 func (r *Region) Bytes(p uintptr, n int) []byte {
-	if p &= r.Mask; p > r.extent || uintptr(n) > r.extent-p {
+	if p &= r.Mask; uintptr(n) > r.extent-min(p, r.extent) {
 		r.Halt(Damaged)
 	}
 	return unsafe.Slice((*byte)(unsafe.Add(r.Mem, p)), n)

@@ -110,7 +110,7 @@ type table struct {
 
 var (
 	tables = map[reflect.Type]table{}
-	// plainFunctions keeps functions from the collector, which cannot see the plain engine's pointers.
+	// plainFunctions is for the collector, which cannot see the plain engine's pointers.
 	plainFunctions []any
 )
 

@@ -71,6 +71,7 @@ func TestRangesBeyondTheRegionHalt(t *testing.T) {
 		first, gap, last := mustMap(t, r, 1), mustMap(t, r, 1), mustMap(t, r, 1)
 		r.Unmap(gap)
 		r.Bytes(r.extent-1, 1)[0] = 'x'
+		fixture.Equal(t, len(r.Bytes(r.extent+PageSize, 0)), 0)
 		fixture.Equal(t, len(r.View(first.At, PageSize))+len(r.View(last.At, PageSize)), 2*PageSize)
 		for name, access := range map[string]func(){
 			"one byte more":           func() { r.Bytes(r.extent-1, 2) },

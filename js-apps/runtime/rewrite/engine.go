@@ -42,7 +42,8 @@ func rewriteModule(files map[string]string, masked bool) (err error) {
 			return err
 		}
 	}
-	code, err := confine.Package([]string{files[translatedFile], files[depthFile], files[typesFile]},
+	code, err := confine.Package(
+		[]string{files[translatedFile], files[depthFile], files[typesFile]},
 		confine.Options{Masked: masked, Entries: entries, IsArithmetic: isArithmetic})
 	if err == nil {
 		files[translatedFile], files[depthFile], files[typesFile] = code[0], code[1], code[2]

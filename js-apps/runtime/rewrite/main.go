@@ -1,6 +1,6 @@
-// Command rewrite makes a copy of the JavaScript engine for linux/amd64 that is confined to a region
-// of memory, can be halted in every loop, and has keyed hashes. It prints the flag with which the
-// Go command builds with it:
+// Command rewrite makes a copy of the JavaScript engine for linux/amd64 that is confined to a
+// region of memory, can be halted in every loop, and has keyed hashes. It prints the flag with
+// which the Go command builds with it:
 //
 //	go build -trimpath $(go run concordat/js-apps/runtime/rewrite) .
 //

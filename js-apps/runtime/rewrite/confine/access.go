@@ -168,7 +168,8 @@ func (p *pass) locatePointer(call *ast.CallExpr) (at location, ok bool) {
 
 // locateOffset takes the constants at the end of a sum for its displacement.
 func (p *pass) locateOffset(e ast.Expr) location {
-	if sum, ok := ast.Unparen(e).(*ast.BinaryExpr); ok && (sum.Op == token.ADD || sum.Op == token.SUB) {
+	if sum, ok := ast.Unparen(e).(*ast.BinaryExpr); ok &&
+		(sum.Op == token.ADD || sum.Op == token.SUB) {
 		if bytes, isConstant := p.fold(sum.Y); isConstant && sum.Op == token.ADD {
 			return p.locateOffset(sum.X).plus(bytes)
 		} else if isConstant {

@@ -55,7 +55,8 @@ func Package(texts []string, o Options) ([]string, error) {
 		return nil, err
 	}
 	p.layOut()
-	p.checked = breakCycles(p.callGraph(), func(name string) int { return len(p.of(p.decls[name])) })
+	p.checked = breakCycles(p.callGraph(),
+		func(name string) int { return len(p.of(p.decls[name])) })
 	var confined []string
 	for _, file := range p.files {
 		var out strings.Builder

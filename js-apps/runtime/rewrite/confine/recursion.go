@@ -81,9 +81,10 @@ func breakCycles(callees map[string][]string, length func(string) int) map[strin
 		acyclic[name] = true
 		return nil
 	}
+	byLength := func(a, b string) int { return length(a) - length(b) }
 	for _, name := range slices.Sorted(maps.Keys(callees)) {
 		for cycle := findCycle(nil, name); cycle != nil; cycle = findCycle(nil, name) {
-			chosen[slices.MaxFunc(cycle, func(a, b string) int { return length(a) - length(b) })] = true
+			chosen[slices.MaxFunc(cycle, byLength)] = true
 		}
 	}
 	return chosen
