@@ -158,7 +158,7 @@ var outsideTheStages = map[string][]string{
 	},
 	"tests/run/machine runs them, through make and in its tests": {
 		"machine-image", "node/deploy/machine-image", "node/deploy/machine-check",
-		"firmware", "node/deploy/firmware/build",
+		"firmware", "node/deploy/firmware/build", "node/deploy/firmware/with-tools",
 	},
 	"they measure, which needs a quiet machine": {
 		"figures", "bench", "bench-apps", "bench-builtins", "bench-etcd", "bench-gate",

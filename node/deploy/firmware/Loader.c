@@ -156,6 +156,7 @@ STATIC VOID EFIAPI Boot (EFI_BDS_ARCH_PROTOCOL *This) {
   Require (InstallInitrd (Initrd.Data, Initrd.Size));
   Require (gBS->LoadImage (FALSE, gImageHandle, NULL, Kernel.Data, Kernel.Size, &Image));
   SetCommandLine (Image, Line);
+  WriteSerial ("\r\nloader: starting the measured kernel\r\n");
   gBS->StartImage (Image, NULL, NULL);
   Stop (mKernel.Subject, " returned: give the machine more memory");
 }

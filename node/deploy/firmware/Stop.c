@@ -44,18 +44,11 @@ STATIC VOID PowerOff (VOID) {
 }
 
 VOID Stop (CONST CHAR8 *Subject, CONST CHAR8 *Reason) {
-  // The host answers each access to a port. It could answer each with a fault, and so make this
-  // function call itself until the stack overflows.
-  STATIC volatile BOOLEAN Stopping;
-
-  if (!Stopping) {
-    Stopping = TRUE;
-    WriteSerial ("\r\nfirmware: ");
-    WriteSerial (Subject);
-    WriteSerial (Reason);
-    WriteSerial ("\r\n");
-    PowerOff ();
-  }
+  WriteSerial ("\r\nfirmware: ");
+  WriteSerial (Subject);
+  WriteSerial (Reason);
+  WriteSerial ("\r\n");
+  PowerOff ();
   for ( ; ; ) {
   }
 }

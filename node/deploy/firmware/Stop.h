@@ -1,4 +1,4 @@
-// The one way in which the firmware ends without a kernel.
+// How the firmware says why it starts no kernel.
 
 #ifndef STOP_H_
 #define STOP_H_

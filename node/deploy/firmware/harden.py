@@ -130,14 +130,62 @@ def remember_ghcb_address() -> None:
         edit(path, r"AsmReadMsr64 \(MSR_SEV_ES_GHCB\)(?=;\s*(ASSERT|Ghcb) )", kept)
 
 
+def remove_first_handler() -> None:
+    """The reset vector has an empty IDT, so any event ends the machine.
+
+    On SEV-SNP it therefore cannot run CPUID. It knows that platform by the page of secrets, which
+    AMD's firmware fills at the launch. The encryption bit is 51 on each processor with SEV-SNP.
+    """
+    insert_after(RESET + "Main.asm", r"^Main16:", "    lidt [cs:ADDR16_OF(EmptyIdt)]")
+    insert_after(RESET + "Main.asm", r"^Main32:", "    lidt [ADDR_OF(EmptyIdt)]")
+    edit(
+        RESET + "Ia32/AmdSev.asm",
+        r"(loop +ClearSevEsWorkArea\n)[\s\S]*",
+        r"""\1
+    mov ecx, SEV_SNP_SECRETS_SIZE / 4
+FindSecret:
+    cmp dword[SEV_SNP_SECRETS_BASE + ecx * 4 - 4], 0
+    loope FindSecret
+    je SevExit
+    mov ecx, SEV_STATUS_MSR
+    rdmsr
+    bt eax, 2  ; SEV-SNP
+    jnc SevExit
+    mov byte[WORK_AREA_GUEST_TYPE], 1
+    mov [SEV_ES_WORK_AREA_STATUS_MSR], eax
+    mov [SEV_ES_WORK_AREA_STATUS_MSR + 4], edx
+    mov dword[SEV_ES_WORK_AREA_ENC_MASK + 4], 1 << (51 - 32)
+SevExit:
+    xor esp, esp
+    OneTimeCallRet CheckSevFeatures
+EmptyIdt:
+    times 6 db 0
+""",
+    )
+
+
+def reserve_event_page() -> None:
+    """The stack of Events.c is reserved on every platform, since the kernel's stub still uses it."""
+    platform, sev = "OvmfPkg/Library/PlatformInitLib/Platform.c", "OvmfPkg/PlatformPei/AmdSev.c"
+    insert_after(platform, r"^#include <PiPei.h>", '#include "../../../Concordat/Events.h"')
+    begin_function(
+        platform,
+        "PlatformMemMapInitialization",
+        "BuildMemoryAllocationHob (EVENT_PAGE, SIZE_4KB, EfiReservedMemoryType);",
+    )
+    insert_after(sev, r"^#include <PiPei.h>", '#include "../../Concordat/Events.h"')
+    edit(
+        sev,
+        r"BuildMemoryAllocationHob \([^;]*PcdOvmfSecSvsmCaaBase[^;]*",
+        'STATIC_ASSERT (FixedPcdGet32 (PcdOvmfSecSvsmCaaBase) == EVENT_PAGE, "the free page has moved")',
+    )
+
+
 def stop_on_failure() -> None:
-    """Where edk2 would spin, or print the registers after an exception, the machine powers off."""
+    """Where edk2 would spin, the machine powers off."""
     loop = "MdePkg/Library/BaseLib/CpuDeadLoop.c"
     insert_after(loop, r"^#include <Base.h>", "#include <Library/DebugLib.h>")
     begin_function(loop, "CpuDeadLoop", "ASSERT (FALSE);")
-    handler = "UefiCpuPkg/Library/CpuExceptionHandlerLib/X64/ArchExceptionHandler.c"
-    insert_after(handler, r'^#include "CpuExceptionCommon.h"', "#include <Library/DebugLib.h>")
-    begin_function(handler, "DumpImageAndCpuContent", 'DebugAssert ("exception", ExceptionType, "");')
 
 
 if __name__ == "__main__":
@@ -149,4 +197,6 @@ if __name__ == "__main__":
     guard_shared_memory()
     fix_apic_address()
     remember_ghcb_address()
+    remove_first_handler()
+    reserve_event_page()
     stop_on_failure()

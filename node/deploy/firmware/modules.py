@@ -15,9 +15,11 @@ LOADER = "Concordat/Loader.inf"
 # These take the place of edk2's choices, in every module.
 LIBRARIES = {
     "BaseCryptLib": "CryptoPkg/Library/Digests.inf",
+    "CpuExceptionHandlerLib": "Concordat/Events.inf",
     "DebugLib": "Concordat/Stop.inf",
     "DevicePathLib": "MdePkg/Library/UefiDevicePathLib/UefiDevicePathLib.inf",
     "MpInitLib": "UefiCpuPkg/Library/MpInitLibUp/MpInitLibUp.inf",  # it starts no other processor
+    "PciLib": "MdePkg/Library/BasePciLibCf8/BasePciLibCf8.inf",  # Events.c emulates no memory but the APIC
     "ReportStatusCodeLib": "MdePkg/Library/BaseReportStatusCodeLibNull/BaseReportStatusCodeLibNull.inf",
     "SerialPortLib": "MdePkg/Library/BaseSerialPortLibNull/BaseSerialPortLibNull.inf",
 }
