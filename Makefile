@@ -250,7 +250,8 @@ image-sgx: build ## the container image of the signed enclave, as an OCI layout 
 machine: need-go ## the machine image boots in emulation, loses power, and has the predicted registers
 	@bash tests/run/machine
 
-# The part of the machine's tests that has no time limit: the source gives the pinned firmware.
+# The part of the machine's tests that has no time limit: the source gives the pinned firmware,
+# which runs in a model of SEV-SNP and TDX.
 machine-firmware:
 	@bash tests/run/machine firmware
 

@@ -82,7 +82,14 @@ func TestTheFirmwareChecksTheNumberedItems(t *testing.T) {
 	}
 	fixture.Contains(t, start("-append", "init=/bin/sh").exits(t, 0),
 		"the command line is not the measured one")
-	start().prints(t, "EFI stub: Loaded initrd", 1)
+	start().prints(t, "\nloader: starting the measured kernel\r\nEFI stub: Loaded initrd", 1)
+}
+
+func TestTheFirmwareExtendsThePredictedRTMRsInTheModel(t *testing.T) {
+	dir, m := vmImage(t, image.TDX)
+	script := filepath.Join(fixture.Root(t), "tests/machine/model/registers.py")
+	buildRun(t, dir, buildCached("python/bin/python"), "-B", script).
+		PrintsOnly(m.Registers["rtmr0"] + " " + m.Registers["rtmr1"] + "\n")
 }
 
 func TestTheVariablesOfRTMR0AreThoseOfARealMachine(t *testing.T) {
