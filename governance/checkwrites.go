@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"concordat/governance/action"
+	"concordat/governance/orgcert"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
@@ -26,6 +27,9 @@ func checkWrites(tx *kv.Tx, text string, now time.Time) error {
 			err := tables.ValidateRow(m.Name, w.Value)
 			if err == nil {
 				if err := checkOverlap(tx, m.Name, w.Value, now); err != nil {
+					return err
+				}
+				if err := checkOrgAuthority(tx, m.Name, string(w.Key), now); err != nil {
 					return err
 				}
 				err = checkValidityDates(tx, m.Name, w, now)
@@ -52,6 +56,17 @@ func checkOverlap(tx *kv.Tx, table string, value []byte, now time.Time) error {
 		var row tables.UserOverlap
 		_ = jsondoc.Unmarshal(value, &row) // the row is valid
 		return row.Until.Check(now)
+	}
+	return nil
+}
+
+// checkOrgAuthority refuses an authority that admits nobody, or could be taken for another.
+func checkOrgAuthority(tx *kv.Tx, table, name string, now time.Time) error {
+	if table != tables.OrgAuthoritiesTable {
+		return nil
+	}
+	if err := orgcert.CheckVote(tx, name, now); err != nil {
+		return fmt.Errorf("the authority of %.40q: %w", name, err)
 	}
 	return nil
 }

@@ -58,6 +58,7 @@ const (
 // actionTable has every action of the default constitution and of the files that add to it.
 var actionTable = []Action{
 	admission, expulsion, rotation, allowRevoked, recordFormer,
+	setOrgAuthority, removeOrgAuthority,
 	{
 		Name: "set_member", Topic: People,
 		About:         "Add a member, or replace a member's keys and data",

@@ -28,7 +28,12 @@ const (
 	CABundle   Kind = "ca_cert_bundle"   // used to fetch keys of token issuers
 	Authority  Kind = "authority"        // certifies the keys of services
 	User       Kind = "user"
+	// Organisation is the certificate of an organisation's authority that ends first.
+	Organisation Kind = "organisation"
 )
+
+// IsOfCaller reports whether an expiry locks out some callers, while the service works on.
+func (k Kind) IsOfCaller() bool { return k == User || k == Organisation }
 
 // State is the state of a certificate at some time. The zero value needs no action.
 type State string
@@ -43,8 +48,8 @@ const (
 // Certificate is one certificate with its purpose.
 type Certificate struct {
 	Kind Kind
-	Name string // id of the node or user, or name of the bundle; "" for the others
-	// CommonName is the name in a user's certificate.
+	Name string // id of the node or user, or name of the bundle or organisation; "" for the others
+	// CommonName is the name in the certificate of a user or organisation.
 	CommonName string
 	// Renewable: members can renew the certificate. It is false only for the self-signed
 	// certificate of a node that they do not trust yet.
@@ -87,11 +92,11 @@ func StateAt(w keys.Validity, now time.Time) State {
 }
 
 // effectiveState is StateAt, but a certificate that is renewed by the rule needs action only if
-// that is overdue: half of the time for it is over. A user's gets the longest notice however
-// short it is, since only a vote renews it.
+// that is overdue: half of the time for it is over. That of a user or organisation gets the
+// longest notice however short it is, since only a vote renews it.
 func (c *Certificate) effectiveState(now time.Time) State {
 	s := StateAt(c.Window, now)
-	if s == "" && c.Kind == User && c.Window.NotAfter.Sub(now) <= maxNotice {
+	if s == "" && c.Kind.IsOfCaller() && c.Window.NotAfter.Sub(now) <= maxNotice {
 		return Soon
 	}
 	if s == Soon && c.RenewalLeadTime > 0 && c.Window.NotAfter.Sub(now) > c.RenewalLeadTime/2 {

@@ -21,10 +21,11 @@ const (
 var Tables = []string{
 	tables.ServiceInfoTable, tables.NodesInfo, tables.NodesEndorsedCerts, tables.CACertBundlesTable,
 	tables.JWTIssuersTable, tables.CertificateRenewal, tables.AuthorityTable, tables.UsersCerts,
+	tables.OrgAuthoritiesTable,
 }
 
 // ListWatched finds the certificates that a node watches in the tables: the service's, its
-// authority's and its own. With all set it adds those of other nodes, CA bundles and users. Only
+// authority's and its own. With all set it adds those of other nodes, CA bundles and callers. Only
 // one node of a service should set all, or every node gives the same warnings. Certificates that
 // cannot be read are left out, because the code that needs them reports them.
 func ListWatched(tx *kv.Tx, self string, all bool) (list []Certificate) {
@@ -54,6 +55,7 @@ func ListWatched(tx *kv.Tx, self string, all bool) (list []Certificate) {
 	})
 	if all {
 		list = append(list, issuerCABundles(tx)...)
+		list = append(list, organisationCertificates(tx)...)
 		list = append(list, userCertificates(tx)...)
 	}
 	return list

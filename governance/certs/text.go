@@ -24,6 +24,8 @@ func describeCertificate(c Certificate) string {
 		return "the certificate of node " + c.Name
 	case User:
 		return fmt.Sprintf("the certificate of user %.64q (%s)", c.CommonName, c.Name)
+	case Organisation:
+		return fmt.Sprintf("the authority %.64q of organisation %.40q", c.CommonName, c.Name)
 	case SelfSigned:
 		return "the self-signed certificate of node " + c.Name
 	}
@@ -52,6 +54,8 @@ func describeConsequence(k Kind) string {
 		return "keys cannot be fetched with it"
 	case User:
 		return "the service refuses it"
+	case Organisation:
+		return "the service refuses the certificates under it"
 	}
 	return "clients refuse it"
 }
@@ -82,6 +86,8 @@ func describeRemedy(c Certificate, state State) string {
 		return "members should propose set_certificate_authority, with until for an overlap, and hand the new ca_certificate, which GET /node/network shows, to everybody who has the old one"
 	case User:
 		return "members should propose renew_user with a new certificate, or remove_user"
+	case Organisation:
+		return "members should propose set_organisation_authority with its successor, and without it once no caller needs it"
 	case CABundle:
 		return "members should propose set_ca_cert_bundle with certificates that last"
 	case SelfSigned:

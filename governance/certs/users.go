@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"crypto/x509"
 	"slices"
 
 	"concordat/governance/tables"
@@ -42,6 +43,24 @@ func userCertificates(tx *kv.Tx) (list []Certificate) {
 	})
 	slices.SortStableFunc(list, func(a, b Certificate) int {
 		return a.Window.NotAfter.Compare(b.Window.NotAfter)
+	})
+	return list
+}
+
+// organisationCertificates returns, for each organisation, the voted certificate that ends first.
+// It does so beside a newer root too, since callers may still depend on the old one.
+func organisationCertificates(tx *kv.Tx) (list []Certificate) {
+	tables.OrgAuthorities.EachReadable(tx, func(name, text string) {
+		voted, err := keys.ParseCertsPEM([]byte(text))
+		if err != nil {
+			return
+		}
+		first := slices.MinFunc(voted,
+			func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+		list = append(list, Certificate{
+			Kind: Organisation, Name: name, CommonName: first.Subject.CommonName, Renewable: true,
+			Window: keys.CertValidity(first),
+		})
 	})
 	return list
 }

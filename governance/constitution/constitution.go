@@ -54,6 +54,8 @@ var (
 	rotation string
 	//go:embed js/former.js
 	former string
+	//go:embed js/authorities.js
+	authorities string
 	//go:embed js/roles.js
 	roles string
 )
@@ -71,6 +73,7 @@ func Files() []File {
 		{"moves.js", moves},
 		{"accounts.js", accounts},
 		{"followers.js", followers},
+		{"authorities.js", authorities},
 		{"rotation.js", rotation},
 		{"former.js", former},
 	}
@@ -104,6 +107,7 @@ var addOns = []addOn{
 	{moves, []string{"move_node", "cancel_node_move"}},
 	{accounts, []string{"renew_user"}},
 	{followers, []string{"set_follower_keys", "remove_follower_keys"}},
+	{authorities, []string{"set_organisation_authority", "remove_organisation_authority"}},
 	{rotation, []string{"rotate_organisation_keys"}},
 	{former, []string{"allow_revoked_keys", "record_former_member"}},
 }

@@ -48,7 +48,7 @@ var all = []Feature{
 	{"provable", Release4, endpointHas("provable")},
 	{"web_globals", Release4, endpointHas("web_globals")},
 	{"serve_events", Release4, endpointHas("serve_events")},
-	{"scheduler", Release4, endpointsWith("authn_policies", namesScheduler)},
+	{"scheduler", Release4, endpointsWith("authn_policies", hasText("scheduler"))},
 	{"caller.account", Release4, rowContains(tables.ModulesTable, "caller.account", "caller?.account")},
 	{"concordat.now", Release4, rowContains(tables.ModulesTable, "concordat.now")},
 	{"concordat.schedule", Release4, rowContains(tables.ModulesTable, "concordat.schedule")},
@@ -58,6 +58,8 @@ var all = []Feature{
 	{"authority_overlap", "0.5.0", hasRows(tables.AuthorityOverlapTable)},
 	{"user_overlap", "0.5.0", hasRows(tables.UsersOverlaps)},
 	{"follower_keys", "0.5.0", hasRows(tables.FollowerKeyRuleTable)},
+	{"organisation_authority", "0.5.0", hasRows(tables.OrgAuthoritiesTable)},
+	{"org_cert", "0.5.0", endpointsWith("authn_policies", hasText("org_cert"))},
 }
 
 // Used returns the names of the features that a state uses.
@@ -107,6 +109,7 @@ func endpointsWith(property string, matches func(jsondoc.Value) bool) func(*kv.T
 	})
 }
 
-func namesScheduler(policies jsondoc.Value) bool {
-	return bytes.Contains(policies.Append(nil), []byte(`"scheduler"`))
+// hasText matches a value that is this text, or has it at any depth.
+func hasText(text string) func(jsondoc.Value) bool {
+	return func(v jsondoc.Value) bool { return bytes.Contains(v.Append(nil), []byte(`"`+text+`"`)) }
 }

@@ -13,6 +13,7 @@ var voteOnlyTables = []string{
 	tables.Constitution, tables.ServiceConfigTable, tables.MembersCerts, tables.MembersEncryption,
 	tables.FormerMembersTable, tables.ThresholdBehindTable,
 	tables.UsersCerts, tables.UsersInfo, tables.UsersAccounts, tables.UsersCurrent,
+	tables.OrgAuthoritiesTable,
 	tables.ModulesTable, tables.ModulesBytecode, tables.ModulesEngine, tables.EndpointsTable,
 	tables.JSRuntimeOptions, tables.CACertBundlesTable,
 	tables.JWTIssuersTable, tables.CertificateRenewal, tables.ModelsTable, tables.RootRecording,

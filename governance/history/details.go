@@ -22,6 +22,7 @@ var detailTitles = map[string]string{
 	tables.ModulesTable:         "module",
 	tables.EndpointsTable:       "endpoint",
 	tables.CACertBundlesTable:   "CA bundle",
+	tables.OrgAuthoritiesTable:  "authority of organisation",
 	tables.JWTKeysTable:         "JWT key",
 	tables.JWTKeysCerts:         "JWT key",
 	tables.NodesSNPHostData:     "SEV-SNP host data",
@@ -48,7 +49,8 @@ func RowText(table string, value []byte) string {
 	if table == tables.BuiltinAppTable {
 		return diff.FormatBuiltinApp(value)
 	}
-	if table == tables.Constitution || table == tables.CACertBundlesTable {
+	if table == tables.Constitution || table == tables.CACertBundlesTable ||
+		table == tables.OrgAuthoritiesTable {
 		doc, _ := jsondoc.Parse(value) // a row of another form is shown as it is
 		if text, ok := doc.Str(); ok {
 			return text + "\n"

@@ -47,6 +47,7 @@ var effectDescribers = []struct {
 	{tables.UsersAccounts, namedRowDescriber("account of certificate", true)},
 	{tables.UsersCurrent, namedRowDescriber("certificate of account", true)},
 	{tables.UsersOverlaps, (*entryCheck).describeUserOverlap},
+	{tables.OrgAuthoritiesTable, namedRowDescriber("authority of organisation", false)},
 	{tables.NodesInfo, (*entryCheck).describeNodeInfo},
 	{tables.NodesEndorsedCerts, (*entryCheck).describeNodeCert},
 	{tables.NodesCodeIDs, namedRowDescriber("code id", false)},

@@ -177,6 +177,7 @@ func (x *entryCheck) buildEvent() {
 	x.checkAcks()
 	x.checkMemberRoots()
 	x.checkFollowerKeys()
+	x.checkRevocations()
 	x.checkApprovals()
 	x.checkAuthorityRequest()
 	x.describeEffects()

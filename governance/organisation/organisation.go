@@ -64,6 +64,13 @@ func IsName(name string) bool {
 		hasOnly(name[:1], alphanumerics) && hasOnly(name, alphanumerics+"._-")
 }
 
+var similarCharacters = strings.NewReplacer(".", "", "_", "", "-", "", "0", "o", "1", "l", "i", "l")
+
+// Skeleton is the same for names that are easily confused, as in organisations.js.
+func Skeleton(name string) string {
+	return strings.ReplaceAll(similarCharacters.Replace(strings.ToLower(name)), "rn", "m")
+}
+
 // FromMember reads the record in a member's data, which may be any text.
 func FromMember(id string, data []byte) Organisation {
 	o := Organisation{MemberID: id}

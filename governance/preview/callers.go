@@ -34,7 +34,7 @@ type credentialSet uint8
 // policyCredentials has all policies. Anybody can make a certificate, so any_cert asks for nothing.
 var policyCredentials = map[string]credentialSet{
 	"no_auth": 0, "any_cert": 0, "member_cert": 1, "user_cert": 2, "user_cose_sign1": 2, "jwt": 4,
-	"scheduler": 128,
+	"org_cert": 16, "scheduler": 128,
 }
 
 // unknownPolicy stands for every other name.

@@ -165,6 +165,7 @@ func (c *stateComparison) runChecks() []Warning {
 	c.checkShares()
 	c.checkSealing()
 	c.checkPlatforms()
+	c.checkLeaversCallers()
 	c.checkEndpoints()
 	c.checkBuiltinApp()
 	c.checkModels()

@@ -202,6 +202,7 @@ const (
 	// Templates, from which objects are copied.
 	requestTemplateIndex
 	callerTemplateIndex
+	orgCallerTemplateIndex
 	bodyTemplateIndex
 	rpcTemplateIndex
 	handleTemplateIndex

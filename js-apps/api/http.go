@@ -92,6 +92,7 @@ func retainTemplates(i *runtime.Isolate) bool {
 	return i.Retain(requestTemplateIndex, newRequestTemplate(i)) &&
 		i.Retain(accountAccessorIndex, i.NewFunction(accountAccessor, nameAccount, 0)) &&
 		i.Retain(callerTemplateIndex, withAccount(i, newTemplate(i, callerNames), "")) &&
+		i.Retain(orgCallerTemplateIndex, newTemplate(i, orgCallerNames)) &&
 		i.Retain(bodyTemplateIndex, newFunctionObject(i, bodyFunctions)) &&
 		i.Retain(rpcTemplateIndex, newFunctionObject(i, rpcFunctions))
 }
@@ -166,11 +167,28 @@ func callerObject(i *runtime.Isolate, c *Caller) runtime.Value {
 	if c.Account == "" {
 		return ccfCallerObject(i, c)
 	}
+	if c.AllOf == nil && c.Organisation != "" {
+		return orgCallerObject(i, c)
+	}
 	if c.AllOf == nil && c.COSEContent == nil && c.JWT == nil && c.ID != "" && c.Cert != "" {
 		return i.Copy(i.Retained(callerTemplateIndex), i.String(c.Policy), i.String(c.ID),
 			jsonValue(i, c.Data), i.String(c.Cert), i.String(c.Account))
 	}
 	return withAccount(i, ccfCallerObject(i, c), c.Account)
+}
+
+var (
+	nameOrganisation = runtime.NewName("organisation")
+	nameSubject      = runtime.NewName("subject")
+	orgCallerNames   = []runtime.Name{
+		namePolicy, nameID, nameCert, nameOrganisation, nameSubject, nameAccount,
+	}
+)
+
+// orgCallerObject returns the caller of org_cert. CCF has none, so its account is a plain property.
+func orgCallerObject(i *runtime.Isolate, c *Caller) runtime.Value {
+	return i.Copy(i.Retained(orgCallerTemplateIndex), i.String(c.Policy), i.String(c.ID),
+		i.String(c.Cert), i.String(c.Organisation), i.String(c.Subject), i.String(c.Account))
 }
 
 // ccfCallerObject returns a caller with the properties that it has in CCF.
@@ -185,6 +203,10 @@ func ccfCallerObject(i *runtime.Isolate, c *Caller) runtime.Value {
 		for k, p := range c.AllOf {
 			ok = ok && i.Append(policies, k, i.String(p.Policy)) &&
 				i.SetText(obj, p.Policy, callerObject(i, p))
+		}
+		if c.Organisation != "" {
+			ok = ok && i.Set(obj, nameOrganisation, i.String(c.Organisation)) &&
+				i.Set(obj, nameSubject, i.String(c.Subject))
 		}
 		return completeOrFree(i, obj, i.Set(obj, namePolicy, policies) && ok)
 	}

@@ -185,6 +185,8 @@ type Caller struct {
 	Cert string
 	// Account outlasts the credential; "" for none. An all_of list has one too.
 	Account string
+	// Organisation and Subject are set by org_cert, and by an all_of list with it.
+	Organisation, Subject string
 	// COSEContent is the payload of a user_cose_sign1 envelope.
 	COSEContent []byte
 	// JWT is set by the jwt policy.

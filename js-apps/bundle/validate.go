@@ -22,7 +22,8 @@ var (
 	verbs = []string{"DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT"}
 	// policies that app.json may name.
 	policies = []string{
-		"any_cert", "jwt", "member_cert", "no_auth", "scheduler", "user_cert", "user_cose_sign1",
+		"any_cert", "jwt", "member_cert", "no_auth", "org_cert", "scheduler", "user_cert",
+		"user_cose_sign1",
 	}
 )
 

@@ -32,6 +32,7 @@ declare namespace ccf {
 
   type Caller =
     | CertCaller
+    | OrgCaller
     | AnyCertCaller
     | CoseCaller
     | JwtCaller
@@ -46,6 +47,19 @@ declare namespace ccf {
     account: string;
     /** What members have stored about the caller. */
     data: any;
+    cert: string;
+  }
+
+  interface OrgCaller {
+    policy: "org_cert";
+    /** The name under which members voted for the certificate's authority. */
+    organisation: string;
+    /** As "CN=pay1,O=North". Any organisation can issue any subject. */
+    subject: string;
+    /** Of this subject in this organisation. It outlasts certificates, keys and roots. */
+    account: string;
+    /** The SHA-256 of the certificate. */
+    id: string;
     cert: string;
   }
 
@@ -72,6 +86,10 @@ declare namespace ccf {
     account?: string;
     user_cert?: CertCaller;
     member_cert?: CertCaller;
+    org_cert?: OrgCaller;
+    /** These two are those of `org_cert`. */
+    organisation?: string;
+    subject?: string;
     any_cert?: AnyCertCaller;
     user_cose_sign1?: CoseCaller;
     jwt?: JwtCaller;

@@ -9,6 +9,11 @@ declare module "concordat:test" {
     user(name: string, data?: unknown): Caller;
     member(name: string, data?: unknown): Caller;
     /**
+     * A caller for `org_cert`, with the subject `CN=commonName`. The organisation gets an authority.
+     * Each call issues a new certificate, as a renewal does.
+     */
+    orgCaller(organisation: string, commonName: string): Caller;
+    /**
      * The bearer of a token with these claims, whose issuer the service trusts. Without `iss` that
      * is https://issuer.example. Without `exp` the token does not expire.
      */

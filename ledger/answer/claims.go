@@ -55,13 +55,16 @@ type Claims struct {
 	Wrote bool
 }
 
-// Credential is the caller as one policy found it. Issuer and Subject are those of a token.
+// Credential is the caller as one policy found it. Issuer is that of a token, and Subject that of
+// a token or of an organisation's certificate.
 type Credential struct {
 	Policy  string `json:"policy"`
 	ID      string `json:"id,omitempty"`
 	Account string `json:"account,omitempty"`
 	Issuer  string `json:"issuer,omitempty"`
 	Subject string `json:"subject,omitempty"`
+
+	Organisation string `json:"organisation,omitempty"`
 }
 
 // Content names a body by its content-type and its SHA-256.
@@ -168,6 +171,7 @@ func (e *encoder) credential(b []byte, c *Credential) []byte {
 	b = e.text(b, `{"policy":`, c.Policy)
 	b = e.optionalText(b, `,"id":`, c.ID)
 	b = e.optionalText(b, `,"account":`, c.Account)
+	b = e.optionalText(b, `,"organisation":`, c.Organisation)
 	b = e.optionalText(b, `,"issuer":`, c.Issuer)
 	b = e.optionalText(b, `,"subject":`, c.Subject)
 	return append(b, '}')

@@ -27,6 +27,8 @@ var (
 	// the holder of a token from an issuer that members trust
 	JWT           = Policy{name: "jwt"}
 	UserCOSESign1 = Policy{name: "user_cose_sign1"} // a user who signed the body
+	// a client whose TLS certificate chains to the authority of an organisation
+	OrgCert = Policy{name: "org_cert"}
 )
 
 // AllOf admits callers that satisfy every one of the policies.
@@ -62,6 +64,10 @@ type Caller struct {
 	// token. It is "" for an anonymous caller. If a custom policy sets only ID, it
 	// is "custom:POLICY:ID".
 	Account string
+	// Organisation and Subject are set by OrgCert, also within AllOf: the name that members voted
+	// for, and the certificate's subject, as "CN=pay1,O=North". The organisation chooses the
+	// subject freely, so compare it only together with Organisation.
+	Organisation, Subject string
 }
 
 // Token is the content of a bearer token. Issuer is the one that members trust.
@@ -83,6 +89,9 @@ func identityToCaller(id *frontend.Identity) *Caller {
 	}
 	if id.JWT != nil {
 		c.JWT = &Token{id.JWT.KeyIssuer, id.JWT.Header, id.JWT.Payload}
+	}
+	if id.Org != nil {
+		c.Organisation, c.Subject = id.Org.Organisation, id.Org.Subject
 	}
 	if id.Signed != nil {
 		c.Content = id.Signed.Content

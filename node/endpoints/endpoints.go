@@ -188,6 +188,7 @@ func (s *Set) RegisterHooks(state *kv.Store) {
 	s.Scheduler.RegisterHooks(state)
 	s.RegisterEventHooks(state, tables.UsersCerts, tables.UsersOverlaps, tables.MembersCerts,
 		tables.JWTKeysTable)
+	s.WakeReadersOnChange(state, tables.OrgAuthoritiesTable, tables.RevocationsTable)
 	s.builtin.registerHooks(state)
 	state.OnCommit(tables.EndpointsTable, func(ledger.TxID, ledger.MapWrites) {
 		s.app.NotifyDeployed()

@@ -91,6 +91,13 @@ func (s *Service) Member(name string, data any) *Caller {
 	return s.wrapCaller(s.bed.Member(name, s.encodeData(data)))
 }
 
+// OrgCaller returns a caller for app.OrgCert, with the subject CN=commonName. The organisation gets
+// an authority. Each call issues a new certificate, as a renewal does.
+func (s *Service) OrgCaller(organisation, commonName string) *Caller {
+	s.t.Helper()
+	return s.wrapCaller(s.bed.OrgCaller(organisation, commonName))
+}
+
 // Token returns the bearer of a token with these claims, and makes the service trust its issuer.
 // Without iss that is https://issuer.example. Without exp the token does not expire.
 func (s *Service) Token(claims map[string]any) *Caller {

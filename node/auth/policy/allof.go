@@ -58,8 +58,14 @@ func (p *allOf) Authenticate(c *frontend.Context) (*frontend.Identity, error) {
 		id.Each[part.Name()] = found
 	}
 	id.Account = jointAccount(id)
+	if part := id.Each[nameOrgCert]; part != nil {
+		id.Org = part.Org
+	}
 	return id, nil
 }
+
+// NeedsChain implements frontend.ChainPolicy.
+func (p *allOf) NeedsChain(c *frontend.Context) bool { return c.NeedsChain(p.parts) }
 
 // jointAccount returns the account of a conjunction. Several accounts make one of their own: the
 // bearers of tokens behind a gateway must not share the account of its certificate.

@@ -2,9 +2,9 @@
 // certificates, bearer tokens, requests signed by users, and their conjunction. Policies for
 // requests signed by members belong to the governance API.
 //
-// No policy validates a chain of certificates. Trust rests on the exact certificate that governance
-// registered, found by the digest of its bytes. Each response depends only on the request and on
-// tables read in the request's own transaction.
+// Only org_cert validates a chain of certificates. Otherwise trust rests on the exact certificate
+// that governance registered, found by the digest of its bytes. Each response depends only on the
+// request and on tables read in the request's own transaction.
 package policy
 
 import (
@@ -23,6 +23,7 @@ const (
 	nameUserCert   = "user_cert"
 	nameMemberCert = "member_cert"
 	nameAnyCert    = "any_cert"
+	nameOrgCert    = "org_cert"
 	nameNodeCert   = "node_cert"
 	nameJWT        = "jwt"
 	nameUserCOSE   = "user_cose_sign1"
@@ -43,7 +44,7 @@ func (s Set) ForApps() map[string]frontend.Policy {
 	m := map[string]frontend.Policy{}
 	for _, p := range []frontend.Policy{
 		s.NoAuth(), s.UserCert(), s.MemberCert(), s.AnyCert(), s.JWT(), s.UserCOSE(),
-		frontend.SchedulerPolicy{},
+		s.OrgCert(), frontend.SchedulerPolicy{},
 	} {
 		m[p.Name()] = p
 	}
@@ -110,7 +111,7 @@ func (s Set) authenticateUser(c *frontend.Context) (*frontend.Identity, error) {
 	if tx == nil {
 		return nil, frontend.Deny("Could not find matching user certificate")
 	}
-	version, cacheable := readUserTablesVersion(tx)
+	version, cacheable := readTablesVersion(tx, tables.UserCerts.Name, tables.Users.Name)
 	if u, ok := c.Session.Caller.(*cachedUser); ok && cacheable && u.version == version {
 		return u.identity(c), s.checkCertValidity(c)
 	}
@@ -160,7 +161,7 @@ const maxCachedUserData = 4 << 10
 // users do not change. A certificate gets its account in the transaction that registers it. The
 // two certificates of an overlap are not cached.
 type cachedUser struct {
-	version userTablesVersion
+	version tablesVersion
 	account string
 	data    []byte
 }
@@ -171,21 +172,21 @@ func (u *cachedUser) identity(c *frontend.Context) *frontend.Identity {
 	}
 }
 
-// userTablesVersion identifies the content of the two tables: the seqnos of their newest changes,
-// and the view, since an election can replace those changes.
-type userTablesVersion struct {
-	view        ledger.View
-	certs, info ledger.Seqno
+// tablesVersion identifies the content of two tables: the seqnos of their newest changes, and the
+// view, since an election can replace those changes.
+type tablesVersion struct {
+	view          ledger.View
+	first, second ledger.Seqno
 }
 
-// readUserTablesVersion returns false when the transaction sees a state that these numbers do not
+// readTablesVersion returns false when the transaction sees a state that these numbers do not
 // identify.
-func readUserTablesVersion(tx *kv.Tx) (u userTablesVersion, cacheable bool) {
-	var certs, info bool
-	u.view = tx.SnapshotID().View
-	u.certs, certs = tx.Map(tables.UserCerts.Name).Modified()
-	u.info, info = tx.Map(tables.Users.Name).Modified()
-	return u, certs && info
+func readTablesVersion(tx *kv.Tx, first, second string) (v tablesVersion, cacheable bool) {
+	var firstKnown, secondKnown bool
+	v.view = tx.SnapshotID().View
+	v.first, firstKnown = tx.Map(first).Modified()
+	v.second, secondKnown = tx.Map(second).Modified()
+	return v, firstKnown && secondKnown
 }
 
 func authenticateMember(c *frontend.Context) (*frontend.Identity, error) {

@@ -402,12 +402,13 @@ func TestNames(t *testing.T) {
 	s := fixed
 	for _, name := range []string{
 		"no_auth", "user_cert", "member_cert", "any_cert", "jwt", "user_cose_sign1", "scheduler",
+		"org_cert",
 	} {
 		if p := s.ForApps()[name]; p == nil || p.Name() != name {
 			t.Errorf("%s: %v", name, p)
 		}
 	}
-	fixture.Equal(t, len(s.ForApps()), 7, "policies")
+	fixture.Equal(t, len(s.ForApps()), 8, "policies")
 	front := fixture.Must(frontend.New(frontend.Config{Actors: []frontend.Actor{{Name: "app",
 		Endpoints: []frontend.Endpoint{{
 			Verb: "GET", Path: "/x", Auth: []frontend.Policy{

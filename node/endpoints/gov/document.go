@@ -80,6 +80,8 @@ type apiOperation struct {
 	query               []jsonObject
 	// meaning of a 204 beside a response with a body; "" when it is never sent
 	noContent string
+	// upload is the media type of a body that no member signs.
+	upload string
 }
 
 var operations = []apiOperation{
@@ -111,6 +113,8 @@ var operations = []apiOperation{
 	{verb: "GET", path: "/service/overview", summary: "See what was decided since the founding, and who could read or decide alone. Not part of CCF.", result: "Overview"},
 	{verb: "GET", path: "/service/rules", summary: "Get the rules in force, by the actions that set them. Not part of CCF.", result: "Rules"},
 	{verb: "GET", path: "/service/former-members", summary: "List the members who left, with when and why. Not part of CCF.", result: "FormerList"},
+	{verb: "GET", path: "/service/authorities", summary: "List the certificate authorities of organisations. Not part of CCF.", result: "AuthorityList"},
+	{verb: "POST", path: "/service/authorities/{name}:revoke", summary: "Revoke certificates by a list that their issuer has signed. Not part of CCF.", upload: "application/pkix-crl", result: "Revoked"},
 	{verb: "GET", path: "/service/members", summary: "List the members.", result: "MemberList"},
 	{verb: "GET", path: "/service/members/{memberId}", summary: "Read a member.", result: "Member"},
 	{verb: "GET", path: "/service/users", summary: "List the users.", result: "UserList"},
@@ -145,6 +149,10 @@ func (o apiOperation) toOpenAPI() jsonObject {
 	if o.noContent != "" {
 		out["responses"].(jsonObject)["204"] = jsonObject{"description": o.noContent}
 	}
+	binary := jsonObject{"schema": jsonObject{"type": "string", "format": "binary"}}
+	if o.upload != "" {
+		out["requestBody"] = jsonObject{"required": true, "content": jsonObject{o.upload: binary}}
+	}
 	if o.signed != "" {
 		description := "A COSE_Sign1 message of type " + o.signed + "."
 		if o.payload != "" {
@@ -152,9 +160,7 @@ func (o apiOperation) toOpenAPI() jsonObject {
 		}
 		out["requestBody"] = jsonObject{
 			"required": true, "description": description,
-			"content": jsonObject{"application/cose": jsonObject{"schema": jsonObject{
-				"type": "string", "format": "binary",
-			}}},
+			"content": jsonObject{"application/cose": binary},
 		}
 	}
 	return out

@@ -113,6 +113,7 @@ func (h *Handlers) Endpoints() []frontend.Endpoint {
 			e[i].NeedsRoot = true // the proposal's id is derived from it
 		}
 	}
+	e = append(e, h.authorityEndpoints()...)
 	for i := range e {
 		e[i].Handler = h.withErrorLog(e[i].Handler)
 	}

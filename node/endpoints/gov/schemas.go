@@ -81,8 +81,13 @@ var schemas = jsonObject{
 		jsonObject{"endpoints": mapOf(mapOf(jsonObject{"anyOf": []jsonObject{
 			schemaRef("JavaScriptEndpoint"), schemaRef("StoredJavaScriptEndpoint"),
 		}}))}),
-	"Former":       formerMemberSchema,
-	"FormerList":   listOf("Former"),
+	"Former":     formerMemberSchema,
+	"FormerList": listOf("Former"),
+
+	"Authority":     objectSchema(jsonObject{"name": text, "certs": text}),
+	"AuthorityList": listOf("Authority"),
+	"Revoked":       objectSchema(jsonObject{"revoked": number}),
+
 	"JoinPolicy":   joinPolicySchema,
 	"Jwk":          jwkSchema,
 	"Member":       memberSchema,

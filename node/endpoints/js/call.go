@@ -175,6 +175,9 @@ func identityToCaller(id *frontend.Identity) *api.Caller {
 		Policy: id.Policy, ID: id.ID, Account: id.Account, Data: canonicalJSON(id.Data),
 		Cert: id.CertPEM,
 	}
+	if id.Org != nil {
+		p.Organisation, p.Subject = id.Org.Organisation, id.Org.Subject
+	}
 	if id.Signed != nil {
 		p.COSEContent = id.Signed.Content
 	}

@@ -30,7 +30,7 @@ type schemaMembers = map[string]any
 var (
 	warningSchema = object(schemaMembers{
 		"certificate": oneOf("service", "node", "node_self_signed", "ca_cert_bundle", "authority",
-			"user"),
+			"user", "organisation"),
 		"common_name?": text,
 		"name?":        text, "state": oneOf("expires_soon", "expired", "not_yet_valid"),
 		"not_before": text, "not_after": text,

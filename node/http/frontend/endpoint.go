@@ -235,6 +235,8 @@ type Identity struct {
 	Data    []byte // user or member data as stored JSON; nil when there is none
 	JWT     *JWT
 	Signed  *Signed
+	// Org is set by org_cert, and by an all_of with it.
+	Org *OrgCaller
 	// Names and Each are set by all_of: the policies in sorted order, and the result of each.
 	Names []string
 	Each  map[string]*Identity
@@ -242,10 +244,14 @@ type Identity struct {
 	Extra any
 }
 
-// stableID is ID, except that a user keeps that of its first certificate. Stored keys of
+// OrgCaller is the holder of a certificate that an organisation's authority has issued.
+type OrgCaller struct{ Organisation, Subject string }
+
+// stableID is ID, or the account of a caller who can renew its certificate. Stored keys of
 // idempotency are digests of it.
 func (id *Identity) stableID() string {
-	if id.Account != "" && (id.Policy == "user_cert" || id.Policy == "user_cose_sign1") {
+	renews := id.Policy == "user_cert" || id.Policy == "user_cose_sign1" || id.Org != nil
+	if renews && id.Account != "" {
 		return id.Account
 	}
 	return id.ID

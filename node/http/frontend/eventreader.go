@@ -94,7 +94,7 @@ func (r *eventReader) subscribe(c *Context) error {
 	r.request.Body = c.Req.Body // it may be signed
 	r.request.Fields = slices.DeleteFunc(r.request.Fields,
 		func(f server.Field) bool { return f.Name == headerRead })
-	r.session = server.NewSession(c.Session.Interface, c.Session.Remote, c.Session.PeerDER)
+	r.session = c.Session.Sibling()
 	r.session.ForwardedFor = c.Session.ClientAddress()
 	r.session.Learn(c.Session.Learned(nil))
 	r.mailbox = c.Frontend.mailboxes.watch(events.MailboxOf(r.account))

@@ -152,7 +152,7 @@ func (c *Context) buildForwardedRequest(budget time.Duration) *ForwardedRequest 
 		client = c.Session.ClientAddress()
 	}
 	return &ForwardedRequest{
-		View: c.Session.View, Timeout: budget, Peer: c.Session.PeerDER, Client: client,
+		View: c.Session.View, Timeout: budget, Peer: c.peerToForward(), Client: client,
 		Method: c.SentMethod(), Target: c.Req.Target, Fields: c.fieldsToForward(),
 		Body: c.Req.Body,
 	}
@@ -232,7 +232,7 @@ func (f *Frontend) Forwarded(call context.Context, raw []byte) ([]byte, error) {
 		peer = in.Peer
 	}
 	c := &Context{
-		Ctx: ctx, Session: server.NewSession(forwardedInterface, "", peer), Frontend: f,
+		Ctx: ctx, Session: newForwardedSession(peer), Frontend: f,
 		forwarded: true, Resp: &server.Response{},
 		Req: &server.Request{
 			Method: in.Method, Target: in.Target, Proto: "HTTP/1.1",

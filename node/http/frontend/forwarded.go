@@ -38,7 +38,7 @@ const (
 type ForwardedRequest struct {
 	View    uint64        // that the session runs in; 0 when it is not pinned yet
 	Timeout time.Duration // the longest wait of the receiving node, in whole milliseconds
-	Peer    []byte        // the client's TLS certificate as presented, DER; empty for none
+	Peer    []byte        // the client's TLS certificate, see peerToForward; empty for none
 	Client  [16]byte      // its Session.ClientAddress; zero if unknown
 	Method  string
 	Target  string

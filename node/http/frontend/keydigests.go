@@ -54,7 +54,7 @@ func (c *Context) digestKeyedRequest() (*keyedRequest, error) {
 // builtinPolicies know a caller by nothing but its certificate, its token and the body. So equal
 // requests have one caller, whichever of these policies admits them.
 var builtinPolicies = []string{
-	"no_auth", "user_cert", "member_cert", "any_cert", "jwt", "user_cose_sign1",
+	"no_auth", "user_cert", "member_cert", "any_cert", "jwt", "user_cose_sign1", "org_cert",
 }
 
 func hasOnlyBuiltinPolicies(id *Identity) bool {

@@ -38,6 +38,13 @@ func (f *Frontend) RegisterEventHooks(state *kv.Store, credentials ...string) {
 	}
 }
 
+// WakeReadersOnChange makes all readers show their credentials again when such a table changes.
+func (f *Frontend) WakeReadersOnChange(state *kv.Store, tables ...string) {
+	for _, table := range tables {
+		state.OnCommit(table, func(ledger.TxID, ledger.MapWrites) { f.mailboxes.wakeAll() })
+	}
+}
+
 // watch adds a reader, or returns nil if there are too many.
 func (w *mailboxWatch) watch(mailbox events.Mailbox) *watchedMailbox {
 	w.mu.Lock()

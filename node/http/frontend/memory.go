@@ -80,6 +80,8 @@ func registeredCaller(id *Identity) (budget.Caller, bool) {
 	case id.JWT != nil && id.JWT.Subject != "":
 		subject := [2]string{id.JWT.KeyIssuer, id.JWT.Subject}
 		return budget.Caller(maphash.Comparable(callerSeed, subject)), true
+	case id.Org != nil: // it can issue any number of certificates
+		return budget.Caller(maphash.String(callerSeed, id.Org.Organisation)), true
 	case id.ID != "":
 		return budget.Caller(maphash.String(callerSeed, id.ID)), true
 	}

@@ -193,6 +193,9 @@ func appendCredentials(list []answer.Credential, id *Identity) []answer.Credenti
 	if id.JWT != nil {
 		credential.Issuer, credential.Subject = id.JWT.KeyIssuer, id.JWT.Subject
 	}
+	if id.Org != nil {
+		credential.Organisation, credential.Subject = id.Org.Organisation, id.Org.Subject
+	}
 	return append(list, credential)
 }
 

@@ -77,7 +77,7 @@ type http2Handler struct {
 // ServeHTTP implements http.Handler.
 func (h *http2Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	iface := h.connSession.Interface
-	sess := NewSession(iface, h.connSession.Remote, h.connSession.PeerDER)
+	sess := h.connSession.Sibling()
 	sess.slot = h.connSession.slot
 	mem := memoryClaim{slot: sess.slot}
 	defer mem.release()

@@ -169,6 +169,8 @@ type Session struct {
 	Interface *Interface
 	Remote    string
 	PeerDER   []byte // TLS client certificate as presented; never verified, nil when there is none
+	// PeerIssuers are the certificates that the client sent after its own, up to MaxPeerIssuers.
+	PeerIssuers [][]byte
 
 	// ForwardedFor is the ClientAddress on the node that forwarded the request, if that told it.
 	ForwardedFor [16]byte
@@ -199,12 +201,22 @@ type Session struct {
 	pem         string
 }
 
+// MaxPeerIssuers is more than a policy accepts, so a chain that was cut is still too long.
+const MaxPeerIssuers = 8
+
 var lastSession atomic.Uint64
 
 // NewSession makes a session; tests and in-process callers use it to call a Handler without a
 // socket.
 func NewSession(iface *Interface, remote string, peerDER []byte) *Session {
 	return &Session{ID: lastSession.Add(1), Interface: iface, Remote: remote, PeerDER: peerDER}
+}
+
+// Sibling makes another session of the same client, without a connection.
+func (s *Session) Sibling() *Session {
+	sibling := NewSession(s.Interface, s.Remote, s.PeerDER)
+	sibling.PeerIssuers = s.PeerIssuers
+	return sibling
 }
 
 // Recognise records that the caller is registered with the service. When the interface is full,

@@ -174,14 +174,15 @@ func (s *Server) serveConn(ctx context.Context, nc net.Conn, iface *Interface, b
 		delete(s.mu.conns, nc)
 		s.mu.Unlock()
 	}()
-	secure, peer, ok := s.handshakeTLS(nc, iface, base)
+	secure, chain, ok := s.handshakeTLS(nc, iface, base)
 	if !ok {
 		return
 	}
-	sess := NewSession(iface, nc.RemoteAddr().String(), peer)
+	sess := NewSession(iface, nc.RemoteAddr().String(), nil)
 	sess.slot = slot
-	if peer != nil {
-		slot.setClientCert(peer)
+	if len(chain) > 0 {
+		sess.PeerDER, sess.PeerIssuers = chain[0], chain[1:]
+		slot.setClientCert(sess.PeerDER)
 	}
 	if iface.HTTP2 {
 		s.serveHTTP2(ctx, secure, sess, overCap)

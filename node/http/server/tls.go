@@ -44,7 +44,7 @@ var (
 // handshakeTLS runs the handshake, unless the interface is plaintext. A Service interface without a
 // certificate refuses before it.
 func (s *Server) handshakeTLS(nc net.Conn, iface *Interface,
-	base *tls.Config) (net.Conn, []byte, bool) {
+	base *tls.Config) (secure net.Conn, chain [][]byte, ok bool) {
 	if iface.Authority == AuthorityUnsecured {
 		return nc, nil, true
 	}
@@ -67,11 +67,11 @@ func (s *Server) handshakeTLS(nc net.Conn, iface *Interface,
 		return nil, nil, false
 	}
 	hc.stopRecording()
-	var peer []byte
-	if certs := tc.ConnectionState().PeerCertificates; len(certs) > 0 {
-		peer = certs[0].Raw
+	certs := tc.ConnectionState().PeerCertificates
+	for _, cert := range certs[:min(len(certs), 1+MaxPeerIssuers)] {
+		chain = append(chain, cert.Raw)
 	}
-	return tc, peer, true
+	return tc, chain, true
 }
 
 // rejectPlainHTTP answers a client that speaks HTTP without TLS. Otherwise it would only see the
@@ -92,7 +92,7 @@ func rejectPlainHTTP(err error) {
 const plainHTTPResponse = "HTTP/1.0 400 Bad Request\r\ncontent-type: text/plain\r\nconnection: close\r\n\r\nThis port speaks HTTPS: begin the address with https://\n"
 
 // tlsConfig makes the interface's configuration. It asks for a client certificate and never
-// verifies it: callers are known by the digest of their certificate. Each handshake gets a variant
+// verifies it: that is up to the policies of each endpoint. Each handshake gets a variant
 // that leaves crypto/tls no choice where CCF's order differs from its own.
 func (s *Server) tlsConfig(iface *Interface) *tls.Config {
 	v := &tlsConfigCache{proto: "http/1.1", groups: groups}

@@ -62,6 +62,7 @@ var rowTitles = map[string]string{
 	"public:ccf.gov.members.acks":                   "Acknowledgement of a member",
 	"public:ccf.gov.members.follower_keys":          "Rule for the keys of followers",
 	"public:ccf.gov.service.authority_overlap":      "Overlap of two certificate authorities",
+	"public:ccf.gov.organisations.authorities":      "Certificate authority of an organisation",
 	"public:ccf.gov.users.overlaps":                 "Overlap of the certificates of a user",
 	"public:ccf.gov.nodes.info":                     "Record of a node",
 	"public:ccf.gov.nodes.moves":                    "Move of the node of an operator",

@@ -221,16 +221,10 @@ func (s *state) findLeaver(name string) (*organisation.Organisation, error) {
 	return &s.list[i], nil
 }
 
-// skeleton is the same for names that are easily confused, as in organisations.js.
-func skeleton(name string) string {
-	plain := strings.NewReplacer(".", "", "_", "", "-", "", "0", "o", "1", "l", "i", "l")
-	return strings.ReplaceAll(plain.Replace(strings.ToLower(name)), "rn", "m")
-}
-
 // findLookalike returns the name of another member that looks like this one, "" if there is none.
 func (s *state) findLookalike(name, except string) string {
 	for i, m := range s.members {
-		if m.ID != except && skeleton(s.nameOf(i)) == skeleton(name) {
+		if m.ID != except && organisation.Skeleton(s.nameOf(i)) == organisation.Skeleton(name) {
 			return s.nameOf(i)
 		}
 	}

@@ -3,6 +3,7 @@ package health
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -70,6 +71,25 @@ func describeExpiringUsers(f *Facts, now time.Time) string {
 	return text + ": propose renew_user or remove_user"
 }
 
+// describeExpiringAuthorities does the same for the authorities of organisations.
+func describeExpiringAuthorities(f *Facts, now time.Time) string {
+	due := slices.DeleteFunc(certs.Warnings(f.Expiring, now),
+		func(w certs.Warning) bool { return w.Kind != certs.Organisation })
+	if len(due) == 0 {
+		return ""
+	}
+	next := &due[0]
+	for i := range due {
+		if isMoreUrgent(&due[i], next) {
+			next = &due[i]
+		}
+	}
+	if len(due) > 1 {
+		return fmt.Sprintf("%s (and likewise for %d more)", next.Message, len(due)-1)
+	}
+	return next.Message
+}
+
 func isMoreUrgent(a, b *certs.Warning) bool {
 	if (a.State == certs.Soon) != (b.State == certs.Soon) {
 		return a.State == certs.Soon
@@ -77,6 +97,7 @@ func isMoreUrgent(a, b *certs.Warning) bool {
 	return a.NotAfter.Before(b.NotAfter)
 }
 
-func isUserExpiry(a alert.Alert) bool {
-	return a.Kind == alert.Certificate && strings.HasPrefix(a.Subject, string(certs.User)+" ")
+func isCallerExpiry(a alert.Alert) bool {
+	kind, _, _ := strings.Cut(a.Subject, " ")
+	return a.Kind == alert.Certificate && certs.Kind(kind).IsOfCaller()
 }

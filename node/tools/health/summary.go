@@ -266,7 +266,7 @@ func judgeFollower(f *Facts, now time.Time) (Severity, string) {
 		return Behind, "your follower's status cannot be read: " + quote(f.FollowerFault)
 	}
 	alerts := slices.DeleteFunc(slices.Clone(f.Follower.Alerts),
-		func(a alert.Alert) bool { return a.Kind == alert.Vote || isUserExpiry(a) })
+		func(a alert.Alert) bool { return a.Kind == alert.Vote || isCallerExpiry(a) })
 	if i := slices.IndexFunc(alerts, func(a alert.Alert) bool { return a.Kind.IsCritical() }); i >=
 		0 {
 		return Critical, "your follower alerts: " + quote(alerts[i].Text)
@@ -288,6 +288,10 @@ func judgeFollower(f *Facts, now time.Time) (Severity, string) {
 func (s *Summary) judgeCertificates(f *Facts, now time.Time) {
 	due := certs.Warnings(listCertificates(f), now)
 	users := describeExpiringUsers(f, now)
+	if authorities := describeExpiringAuthorities(f, now); authorities != "" {
+		users = strings.TrimSuffix(authorities+"; "+users, "; ")
+		s.report(Notice, "an organisation's authority needs renewal")
+	}
 	if len(due) == 0 {
 		s.Certificates = cmp.Or(users, "none expires soon")
 		return

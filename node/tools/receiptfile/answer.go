@@ -86,6 +86,8 @@ func describeCredential(c answer.Credential) []Fact {
 		text = anonymous
 	case c.Issuer != "":
 		text += fmt.Sprintf(": subject %+q of issuer %+q", c.Subject, c.Issuer)
+	case c.Organisation != "":
+		text += fmt.Sprintf(": subject %+q of organisation %+q", c.Subject, c.Organisation)
 	case c.ID != "":
 		text += ": " + escape.Exact(c.ID)
 	}

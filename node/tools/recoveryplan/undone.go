@@ -72,6 +72,8 @@ var ruleTables = map[string]string{
 	tables.ModelsTable:          "list of models",
 	tables.JWTIssuersTable:      "list of token issuers",
 	tables.CACertBundlesTable:   "list of authorities of token issuers",
+	tables.OrgAuthoritiesTable:  "list of authorities of organisations",
+	tables.RevocationsTable:     "list of revoked certificates: organisations must send theirs again",
 	tables.UsersInfo:            "data of users, such as their roles",
 	tables.NodesReplacement:     "list of operators whose nodes need no vote",
 	tables.FollowerKeyRuleTable: "rule for the keys of followers",

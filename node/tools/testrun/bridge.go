@@ -28,6 +28,8 @@ type bridgeArgs struct {
 	Request    testbed.Request
 	Millis     int64
 	Key, Value []byte
+
+	Organisation string
 }
 
 func newBridge(s *testbed.Service) *bridge { return &bridge{s, []*testbed.Caller{{}}} }
@@ -43,6 +45,9 @@ func (b *bridge) globals() api.Globals {
 		"call":    b.call,
 		"get":     b.getRow,
 		"set":     b.setRow,
+		"orgCaller": func(a bridgeArgs) (any, error) {
+			return b.addCaller(s.OrgCaller(a.Organisation, a.Name))
+		},
 	} {
 		functions[name] = func(_ *kv.Tx, texts []string) (any, error) {
 			var a bridgeArgs

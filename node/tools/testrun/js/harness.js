@@ -94,6 +94,7 @@ const service = {
   anonymous: newCaller([0, { id: "", account: "", authorization: "" }]),
   user: (name, data) => newCaller(callBridge("user", { name, data })),
   member: (name, data) => newCaller(callBridge("member", { name, data })),
+  orgCaller: (organisation, name) => newCaller(callBridge("orgCaller", { organisation, name })),
   token: (claims) => newCaller(callBridge("token", { claims })),
   now,
   setTime(time) {
