@@ -55,6 +55,7 @@ declare namespace concordat {
     /**
      * Sends a value, of at most 8 KiB as JSON, to one `caller.account` if the transaction commits.
      * The account reads it at an endpoint that declares "serve_events".
+     * All callers of an organisation read the account `org:NAME`, where that is "organisation".
      */
     function emit(account: string, value: unknown, options?: EmitOptions): void;
   }

@@ -60,6 +60,7 @@ var all = []Feature{
 	{"follower_keys", "0.5.0", hasRows(tables.FollowerKeyRuleTable)},
 	{"organisation_authority", "0.5.0", hasRows(tables.OrgAuthoritiesTable)},
 	{"org_cert", "0.5.0", endpointsWith("authn_policies", hasText("org_cert"))},
+	{"organisation_events", "0.5.0", endpointsWith("serve_events", hasText("organisation"))},
 }
 
 // Used returns the names of the features that a state uses.

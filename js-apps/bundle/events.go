@@ -9,7 +9,7 @@ import (
 // ServesEvents reads the property serve_events from all properties of an endpoint. CCF ignores it.
 func ServesEvents(verb string, properties []byte) (bool, error) {
 	var p map[string]json.RawMessage
-	if json.Unmarshal(properties, &p) != nil || string(p["serve_events"]) != "true" {
+	if json.Unmarshal(properties, &p) != nil || !switchesEventsOn(p["serve_events"]) {
 		return false, nil
 	}
 	if !strings.EqualFold(verb, "GET") || string(p["mode"]) != `"readonly"` ||
@@ -18,3 +18,16 @@ func ServesEvents(verb string, properties []byte) (bool, error) {
 	}
 	return true, nil
 }
+
+// IsForOrganisation reports whether a value of serve_events asks for the events of the caller's
+// organisation.
+func IsForOrganisation(value json.RawMessage) bool {
+	var text string
+	return json.Unmarshal(value, &text) == nil && text == "organisation"
+}
+
+func switchesEventsOn(value json.RawMessage) bool {
+	return string(value) == "true" || IsForOrganisation(value)
+}
+
+func isEventsSwitch(value json.RawMessage) bool { return isBool(value) || IsForOrganisation(value) }

@@ -62,7 +62,7 @@ type handlerRef struct {
 	Await    bool   `json:"await_promise"`
 	// WebGlobals is nil if the endpoint does not say.
 	WebGlobals *bool `json:"web_globals"`
-	// ServeEvents implies Await if it is true.
+	// ServeEvents implies Await if it is switched on.
 	ServeEvents json.RawMessage `json:"serve_events"`
 	Indexed     json.RawMessage `json:"indexed_maps"`
 	Models      json.RawMessage `json:"models"`
@@ -88,7 +88,7 @@ func (h *handlerRef) checkExported(exports map[string]api.Export) (warning strin
 			h.Function, replaceUnprintable(strings.Join(slices.Sorted(maps.Keys(exports)), ", ")))
 	case kind == api.NoFunction:
 		return "", fmt.Errorf("js_function %q of %s is not a function", h.Function, module)
-	case kind == api.AsyncFunction && !h.Await && string(h.ServeEvents) != "true":
+	case kind == api.AsyncFunction && !h.Await && !switchesEventsOn(h.ServeEvents):
 		return fmt.Sprintf(`js_function %q of %s is async, and the endpoint does not wait for it: the answer is empty, and what follows its first await never runs. Add "await_promise": true`, h.Function, module), nil
 	}
 	return "", nil

@@ -205,7 +205,7 @@ var propertyRules = []propertyRule{
 	{"openapi_hidden", true, "true or false", isBool},
 	{"interpreter_reuse", true, `{"key": "a text"}`, isReuse},
 	{"web_globals", true, "true or false", isBool},
-	{"serve_events", true, "true or false", isBool},
+	{"serve_events", true, `true or false, or "organisation"`, isEventsSwitch},
 	{"signed_target", true, "true or false", isBool},
 	{"await_promise", true, "true or false", isBool},
 	{"decode_query", true, "true or false", isBool},

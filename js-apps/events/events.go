@@ -45,6 +45,9 @@ var errDamaged = errors.New("a row of " + Table + " is damaged")
 // Mailbox is the key of an account's events.
 type Mailbox [sha256.Size]byte
 
+// OrganisationAccount returns the account that all callers of an organisation can read.
+func OrganisationAccount(name string) string { return "org:" + name }
+
 // MailboxOf returns the mailbox of an account.
 func MailboxOf(account string) Mailbox { return sha256.Sum256([]byte(account)) }
 

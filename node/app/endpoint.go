@@ -23,6 +23,7 @@ type endpoint struct {
 	extraForwardTimeout time.Duration
 	doc                 frontend.Doc
 	servesEvents        bool
+	sharesEvents        bool
 	hidden              bool
 	provable            bool
 	signedTarget        bool
@@ -53,7 +54,9 @@ func (e *endpoint) toFrontend(host native.Host) (frontend.Endpoint, error) {
 		After: e.after, Receipt: e.receipt, Idempotency: e.idempotency,
 		Handler: func(c *frontend.Context) error { return e.serveRequest(e.host, c) },
 	}
-	if e.servesEvents {
+	if e.sharesEvents {
+		f.ServeOrganisationEvents()
+	} else if e.servesEvents {
 		f.ServeEvents()
 	}
 	if e.authorize != nil {

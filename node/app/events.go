@@ -47,3 +47,12 @@ func (a *App) ServeEvents(path string, opts ...Option) {
 	}
 	a.addEndpoint(e, opts)
 }
+
+// ServeOrganisationEvents is ServeEvents, but each caller of OrgCert reads the events of its
+// OrganisationAccount, with a cursor of its own. Other callers read their own.
+func (a *App) ServeOrganisationEvents(path string, opts ...Option) {
+	a.ServeEvents(path, append([]Option{func(e *endpoint) { e.sharesEvents = true }}, opts...)...)
+}
+
+// OrganisationAccount returns the account to which Emit sends the events for a whole organisation.
+func OrganisationAccount(name string) string { return events.OrganisationAccount(name) }

@@ -41,6 +41,7 @@ type endpointMetadata struct {
 	// IdempotencyKey, Provable and SignedTarget are Concordat's own too.
 	IdempotencyKey json.RawMessage `json:"idempotency_key"`
 	Provable       json.RawMessage `json:"provable"`
+	Events         json.RawMessage `json:"serve_events"`
 	SignedTarget   json.RawMessage `json:"signed_target"`
 }
 
@@ -154,7 +155,11 @@ func (a *App) parseEndpoint(key string, row []byte) (frontend.Endpoint, bool) {
 	}
 	if serves {
 		m.Await = []byte("true") // otherwise the promise of a refusal would admit the reader
-		e.ServeEvents()
+		if bundle.IsForOrganisation(m.Events) {
+			e.ServeOrganisationEvents()
+		} else {
+			e.ServeEvents()
+		}
 	}
 	if e.Auth, e.Broken = a.resolvePolicies(m.Policies); e.Broken == nil {
 		m.indexed, e.Broken = bundle.ParseIndexedMaps(m.Indexed)

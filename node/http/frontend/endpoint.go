@@ -121,6 +121,7 @@ type Endpoint struct {
 	Style *Style
 
 	servesEvents bool // see ServeEvents
+	sharesEvents bool // see ServeOrganisationEvents
 
 	fullPath string    // with the actor's prefix; what accepted_endpoints matches
 	protocol *Protocol // that it belongs to; nil for an endpoint of the actor itself

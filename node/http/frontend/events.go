@@ -43,18 +43,36 @@ func (e *Endpoint) ServeEvents() {
 	}
 }
 
+// ServeOrganisationEvents is ServeEvents, but a caller who has an organisation reads its events.
+func (e *Endpoint) ServeOrganisationEvents() {
+	e.sharesEvents = true
+	e.ServeEvents()
+}
+
+// readerAccount returns the account whose events the caller reads here, "" for none.
+func (c *Context) readerAccount() string {
+	switch {
+	case c.Caller == nil:
+		return ""
+	case c.Endpoint.sharesEvents && c.Caller.Org != nil:
+		return events.OrganisationAccount(c.Caller.Org.Organisation)
+	}
+	return c.Caller.Account
+}
+
 func (c *Context) respondWithEvents() (err error) {
-	if c.Caller == nil || c.Caller.Account == "" {
+	account := c.readerAccount()
+	if account == "" {
 		return Errorf(http.StatusForbidden, CodeAuthorizationFailed,
 			"Events belong to an account: send a certificate, or a token with a subject.")
 	}
 	if !c.polls {
-		if c.reader, err = c.newEventReader(); err != nil {
+		if c.reader, err = c.newEventReader(account); err != nil {
 			return err
 		}
 	}
 	r := c.reader
-	if r.account != c.Caller.Account { // another of the endpoint's policies admits the caller now
+	if r.account != account { // another of the endpoint's policies admits the caller now
 		return Errorf(http.StatusUnauthorized, CodeInvalidAuthenticationInfo,
 			"The credentials no longer name this account.")
 	}
@@ -69,9 +87,9 @@ func (c *Context) respondWithEvents() (err error) {
 }
 
 // newEventReader parses what a request asks for.
-func (c *Context) newEventReader() (*eventReader, error) {
+func (c *Context) newEventReader(account string) (*eventReader, error) {
 	r := &eventReader{
-		account: c.Caller.Account, streams: strings.Contains(c.Req.Get("accept"), eventStreamType),
+		account: account, streams: strings.Contains(c.Req.Get("accept"), eventStreamType),
 	}
 	if text, ok := c.Query.Lookup("wait"); ok {
 		seconds, err := strconv.ParseUint(text, 10, 8)
