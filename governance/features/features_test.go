@@ -30,6 +30,10 @@ func TestUseFollowsFromTheTables(t *testing.T) {
 		{tables.ModulesTable, `r.caller?.account + concordat.now()`, "caller.account concordat.now"},
 		{tables.ModulesTable, `r.caller.id`, ""},
 		{tables.ModelsTable, `{"versions":[{"executor":"concordat-onnx/2"}]}`, "models concordat-onnx/2"},
+		{tables.OrgAuthoritiesTable, `""`, "organisation_authority"},
+		{tables.EndpointsTable, `{"authn_policies":[{"all_of":["jwt","org_cert"]}]}`, "org_cert"},
+		{tables.EndpointsTable, `{"serve_events":"organisation"}`, "serve_events organisation_events"},
+		{tables.EndpointsTable, `{"serve_events":true,"provable":true}`, "provable serve_events provable_events"},
 		{tables.UsersAccounts, `id`, "renew_user"},
 	} {
 		tx := begin(t)

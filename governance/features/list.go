@@ -61,6 +61,7 @@ var all = []Feature{
 	{"organisation_authority", "0.5.0", hasRows(tables.OrgAuthoritiesTable)},
 	{"org_cert", "0.5.0", endpointsWith("authn_policies", hasText("org_cert"))},
 	{"organisation_events", "0.5.0", endpointsWith("serve_events", hasText("organisation"))},
+	{"provable_events", "0.5.0", endpointHas("serve_events", "provable")},
 }
 
 // Used returns the names of the features that a state uses.
@@ -96,10 +97,15 @@ func rowContains(table string, texts ...string) func(*kv.Tx) bool {
 	})
 }
 
-// endpointHas looks for an endpoint that switches a property on.
-func endpointHas(property string) func(*kv.Tx) bool {
-	return endpointsWith(property,
-		func(v jsondoc.Value) bool { return !v.IsNull() && string(v.Append(nil)) != "false" })
+// endpointHas looks for an endpoint that switches all of some properties on.
+func endpointHas(properties ...string) func(*kv.Tx) bool {
+	return anyRow(tables.EndpointsTable, func(row []byte) bool {
+		endpoint, _ := jsondoc.Parse(row) // a row that is not JSON has no properties
+		return !slices.ContainsFunc(properties, func(property string) bool {
+			v, found := endpoint.Lookup(property)
+			return !found || v.IsNull() || string(v.Append(nil)) == "false"
+		})
+	})
 }
 
 func endpointsWith(property string, matches func(jsondoc.Value) bool) func(*kv.Tx) bool {

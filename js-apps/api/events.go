@@ -14,6 +14,12 @@ var (
 	}
 )
 
+// EventObserver lets the node add to an event in its transaction.
+type EventObserver interface {
+	// NoteEmitted is called after each event to an account.
+	NoteEmitted(account string) error
+}
+
 // emitEvent implements concordat.events.emit(account, value, options).
 func emitEvent(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
 	it := owningInterpreter(i)
@@ -37,7 +43,11 @@ func emitEvent(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtim
 	if err != nil {
 		return i.Throw(runtime.InternalError, "Failed to get the time: "+err.Error())
 	}
-	if err := events.Emit(host.Tx, account, []byte(value), now, keep); err != nil {
+	err = events.Emit(host.Tx, account, []byte(value), now, keep)
+	if err == nil && host.Events != nil {
+		err = host.Events.NoteEmitted(account)
+	}
+	if err != nil {
 		return i.Throw(runtime.TypeError, "Failed to emit: "+err.Error())
 	}
 	if !it.chargeTx() {

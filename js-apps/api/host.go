@@ -63,6 +63,8 @@ type Host struct {
 	Self *Self
 	// Time serves concordat.now and concordat.schedule. Without it they throw.
 	Time TimeView
+	// Events is told of each event that the script emits. It may be nil.
+	Events EventObserver
 	// Node serves ccf.node, ccf.network and the JWT functions. Only GovRW scripts see them.
 	Node NodeActions
 	// SNP serves snp_attestation.verifySnpAttestation.

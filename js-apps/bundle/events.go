@@ -13,8 +13,8 @@ func ServesEvents(verb string, properties []byte) (bool, error) {
 		return false, nil
 	}
 	if !strings.EqualFold(verb, "GET") || string(p["mode"]) != `"readonly"` ||
-		p["respond_after"] != nil || string(p["provable"]) == "true" {
-		return false, errors.New("serve_events is for a GET of mode readonly, without respond_after and provable")
+		p["respond_after"] != nil {
+		return false, errors.New("serve_events is for a GET of mode readonly, without respond_after")
 	}
 	return true, nil
 }

@@ -11,9 +11,9 @@ func TestOnlyAPlainReadServesEvents(t *testing.T) {
 		return ServesEvents(verb, []byte(`{"serve_events": true , `+others+`}`))
 	}
 	fixture.Returns(serves("get", `"mode": "readonly"`))(t, true)
+	fixture.Returns(serves("get", `"mode": "readonly", "provable": true`))(t, true)
 	for _, c := range [][2]string{
 		{"post", `"mode": "readonly"`}, {"get", `"mode": "readwrite"`}, {"get", `"mode": "historical"`},
-		{"get", `"mode": "readonly", "provable": true`},
 		{"get", `"mode": "readonly", "respond_after": "commit"`},
 	} {
 		fixture.Fails(t, fixture.Err(serves(c[0], c[1])), "serve_events is for", c)

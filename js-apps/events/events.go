@@ -24,6 +24,8 @@ const (
 	HeadsTable = Table + ".heads"
 	// expiryTable has a key for each event: when it expires, and its key in Table.
 	expiryTable = Table + ".expiry"
+	// OriginsTable has the Origin of each provable event, under its key in Table.
+	OriginsTable = Table + ".origins"
 )
 
 // Limits of an event.
@@ -129,6 +131,9 @@ func Sweep(tx *kv.Tx, now time.Time, committed ledger.Seqno) (more bool) {
 		}
 		index.Delete(key)
 		tx.Map(Table).Delete(key[8:])
+		if origins := tx.Map(OriginsTable); origins.Has(key[8:]) {
+			origins.Delete(key[8:])
+		}
 	}
 	return len(due) == maxSweep
 }

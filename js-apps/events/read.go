@@ -72,11 +72,13 @@ func Read(tx *kv.Tx, account string, after *Cursor, committed ledger.Seqno) (Pag
 			break
 		}
 		page.Next = page.Next.advance(row)
-		page.Events = append(page.Events, Event{
-			page.Next, int64(binary.BigEndian.Uint64(row[digestBytes:])), row[rowHeadBytes:],
-		})
+		page.Events = append(page.Events, decodeEvent(page.Next, row))
 	}
 	return page, nil
+}
+
+func decodeEvent(cursor Cursor, row []byte) Event {
+	return Event{cursor, int64(binary.BigEndian.Uint64(row[digestBytes:])), row[rowHeadBytes:]}
 }
 
 // findOldest returns the cursor before the oldest event that is kept, or else the head.

@@ -53,6 +53,11 @@ type Claims struct {
 	Inference bool
 	// Wrote: the transaction has writes of the handler.
 	Wrote bool
+	// Time is that of the transaction, in milliseconds since 1970. Claims of 0.4.0 have 0.
+	Time int64
+	// Event is set if the claims are about an event, and no answer. App has then emitted it at Time,
+	// Response names its value, and all else but Salt is zero.
+	Event *Event
 }
 
 // Credential is the caller as one policy found it. Issuer is that of a token, and Subject that of
@@ -103,13 +108,34 @@ var ErrUnencodable = errors.New("the claims of an answer must be at most 4 KiB o
 func (c *Claims) Append(b []byte) ([]byte, error) {
 	var e encoder
 	start := len(b)
-	b = e.text(b, `{"version":`, Version)
+	if c.Event != nil {
+		b = e.event(b, c)
+	} else {
+		b = e.answer(b, c)
+	}
+	if e.invalid || len(b)-start > MaxClaims {
+		return nil, ErrUnencodable
+	}
+	return b, nil
+}
+
+// head begins the claims with the members that answers and events share.
+func (e *encoder) head(b []byte, version string, c *Claims) []byte {
+	b = e.text(b, `{"version":`, version)
 	b = appendDigest(b, `,"salt":`, &c.Salt)
 	b = e.text(b, `,"app":{"kind":`, c.App.Kind)
 	b = e.optionalText(b, `,"digest":`, c.App.Digest)
 	b = e.optionalText(b, `,"measurement":`, c.App.Measurement)
 	b = e.optionalText(b, `,"host_data":`, c.App.HostData)
-	b = append(b, `},"caller":[`...)
+	b = append(b, '}')
+	if c.Time != 0 || c.Event != nil {
+		b = strconv.AppendInt(append(b, `,"time":`...), c.Time, 10)
+	}
+	return b
+}
+
+func (e *encoder) answer(b []byte, c *Claims) []byte {
+	b = append(e.head(b, Version, c), `,"caller":[`...)
 	for i := range c.Caller {
 		if i > 0 {
 			b = append(b, ',')
@@ -136,14 +162,9 @@ func (c *Claims) Append(b []byte) ([]byte, error) {
 		b = append(b, `,"inference":true`...)
 	}
 	if c.Wrote {
-		b = append(b, `,"wrote":true}`...)
-	} else {
-		b = append(b, SuffixWithoutWrites...)
+		return append(b, `,"wrote":true}`...)
 	}
-	if e.invalid || len(b)-start > MaxClaims {
-		return nil, ErrUnencodable
-	}
-	return b, nil
+	return append(b, SuffixWithoutWrites...)
 }
 
 // SuffixWithoutWrites ends the encoded claims of a read or a refusal.

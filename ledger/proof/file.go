@@ -29,6 +29,7 @@ type Proof struct {
 	// Claims are the bytes in the header x-concordat-proof.
 	Claims []byte
 	// Request and Response are the bodies. A signed request has zeros for its signature.
+	// An event has no request, and its value is the response.
 	Request, Response []byte
 	// Receipt is JSON or COSE, as a node sends it.
 	Receipt []byte
@@ -38,6 +39,9 @@ type Proof struct {
 func New(claims, request, response, receipt []byte) *Proof {
 	var w wireClaims
 	_ = json.Unmarshal(claims, &w) // Verify refuses damaged claims
+	if w.Version == answer.EventVersion {
+		request = nil // a signed one has the cursor, which tells of other events
+	}
 	return &Proof{claims, answer.WithoutSignature(request, w.SignatureSize), response, receipt}
 }
 

@@ -28,6 +28,13 @@ type wireClaims struct {
 	ResponseType     string `json:"response_type"`
 	ResponseDigest   string `json:"response_digest"`
 	AppClaims        string `json:"claims_digest"`
+	Time             int64
+
+	// These are of an event.
+	To          string
+	Index       uint64
+	TxID        string `json:"transaction_id"`
+	ValueDigest string `json:"value_digest"`
 }
 
 // ParseClaims reads claims, and does not verify them. It ignores members that later nodes may add:
@@ -35,18 +42,30 @@ type wireClaims struct {
 func ParseClaims(text []byte) (*answer.Claims, error) {
 	var w wireClaims
 	ok := len(text) <= answer.MaxClaims && json.Unmarshal(text, &w) == nil &&
-		w.Version == answer.Version
+		(w.Version == answer.Version || w.Version == answer.EventVersion)
 	digest := func(digits string) (d ledger.Digest) {
 		b, err := hex.DecodeString(digits)
 		ok = ok && err == nil && len(b) == len(d)
 		copy(d[:], b)
 		return d
 	}
+	if w.Version == answer.EventVersion {
+		id, err := ledger.ParseTxID(w.TxID)
+		c := &answer.Claims{
+			Salt: digest(w.Salt), App: w.App, Time: w.Time,
+			Response: answer.Content{Digest: digest(w.ValueDigest)},
+			Event:    &answer.Event{To: w.To, TxID: id, Index: w.Index},
+		}
+		if !ok || err != nil {
+			return nil, errForeignClaims
+		}
+		return c, nil
+	}
 	c := &answer.Claims{
 		Salt: digest(w.Salt), App: w.App, Caller: w.Caller, Method: w.Method, Target: w.Target,
 		Request:  answer.Content{Type: w.RequestType, Digest: digest(w.RequestDigest)},
 		Response: answer.Content{Type: w.ResponseType, Digest: digest(w.ResponseDigest)},
-		Status:   w.Status, Inference: w.Inference, Wrote: w.Wrote,
+		Status:   w.Status, Inference: w.Inference, Wrote: w.Wrote, Time: w.Time,
 	}
 	if w.SignatureSize > 0 {
 		c.Signature = answer.Signature{Size: w.SignatureSize, Digest: digest(w.SignatureDigest)}
@@ -55,10 +74,13 @@ func ParseClaims(text []byte) (*answer.Claims, error) {
 		c.AppClaims = digest(w.AppClaims)
 	}
 	if !ok {
-		return nil, malformedf("the claims of the proof are not those of %s", answer.Version)
+		return nil, errForeignClaims
 	}
 	return c, nil
 }
+
+var errForeignClaims = malformedf("the claims of the proof are not those of %s or %s",
+	answer.Version, answer.EventVersion)
 
 // parseBareReceipt reads the receipt of a transaction in just the form in which nodes write it.
 // Package receipt also takes other spellings, and ignores what is added.

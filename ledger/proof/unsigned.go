@@ -32,6 +32,9 @@ func (p *Proof) SignedRequest(c *answer.Claims) *cose.Request {
 // proof shows only what reached the node. Nodes before 0.5.0 also ran a message that was signed for
 // another method or target.
 func (p *Proof) Unsigned(c *answer.Claims) []string {
+	if c.Event != nil {
+		return nil
+	}
 	message := p.SignedRequest(c)
 	if message == nil {
 		return []string{PartMethod, PartTarget, PartBody}

@@ -10,7 +10,7 @@ import (
 )
 
 // Verdict tells what a valid proof proves. Compare Answer.App with the application that you expect:
-// members can deploy one that answers anything.
+// members can deploy one that answers anything. The proof of an event has Answer.Event.
 type Verdict struct {
 	Receipt *receipt.Verdict
 	Answer  *answer.Claims
@@ -68,7 +68,11 @@ func (p *Proof) matchParts() (*answer.Claims, *receipt.Receipt, error) {
 	switch {
 	case *r.Components.Claims != answer.Stamp(sha256.Sum256(p.Claims), evidence):
 		err = invalidf("no node gave this answer in the transaction of the receipt")
-	case claims.Request.Digest != sha256.Sum256(p.Request):
+	case claims.Event != nil && len(p.Request) > 0:
+		err = invalidf("a request was added to the proof of an event")
+	case claims.Event != nil && claims.Response.Digest != sha256.Sum256(p.Response):
+		err = invalidf("the value in the proof is not the one that was emitted")
+	case claims.Event == nil && claims.Request.Digest != sha256.Sum256(p.Request):
 		err = invalidf("the request in the proof is not the one that was answered")
 	case claims.Response.Digest != sha256.Sum256(p.Response):
 		err = invalidf("the response in the proof is not the one that was given")

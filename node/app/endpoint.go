@@ -50,7 +50,7 @@ func (e *endpoint) toFrontend(host native.Host) (frontend.Endpoint, error) {
 	f := frontend.Endpoint{
 		Verb: e.method, Path: e.path, Mode: e.mode, Forwarding: e.forwarding, Redirect: e.redirect,
 		Slow:   e.extraForwardTimeout,
-		Hidden: e.hidden, Doc: &e.doc, SignedTarget: e.signedTarget,
+		Hidden: e.hidden, Doc: &e.doc, SignedTarget: e.signedTarget, App: e.identifyProgram,
 		After: e.after, Receipt: e.receipt, Idempotency: e.idempotency,
 		Handler: func(c *frontend.Context) error { return e.serveRequest(e.host, c) },
 	}
@@ -92,7 +92,7 @@ func (e *endpoint) validate() (errs []error) {
 	refuse(len(e.policies) == 0,
 		"nothing says who may call it: add app.Auth(app.UserCert), or app.Auth(app.NoAuth) for everybody")
 	refuse(e.servesEvents && (e.mode != frontend.ReadOnly || e.after != frontend.AfterRun ||
-		e.finish != nil || e.provable), "events are only read: remove the options about transactions")
+		e.finish != nil), "events are only read: remove the options about transactions")
 	refuse(e.maxBody < 0, "app.MaxBody must not be negative")
 	refuse(e.after == frontend.AfterCommitReceipt && e.mode != frontend.ReadWrite,
 		"only transactions that write have a receipt of their own: use app.AfterCommit, or declare the endpoint app.ReadWrite()")

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"net/http"
+	"slices"
 	"time"
 
 	"concordat/js-apps/events"
@@ -27,12 +28,16 @@ func (c *Ctx) Emit(account string, value any, keep time.Duration) error {
 	if err != nil {
 		return err
 	}
-	return events.Emit(c.fc.Tx(), account, bytes.TrimSpace(encoded.Bytes()), now, keep)
+	err = events.Emit(c.fc.Tx(), account, bytes.TrimSpace(encoded.Bytes()), now, keep)
+	if err != nil {
+		return err
+	}
+	return c.fc.NoteEmitted(account)
 }
 
 // ServeEvents registers the endpoint for GET at which callers read their own events, by long poll
 // or as server-sent events. The options Auth and Authorize say who may. They are checked again for
-// each page of a stream.
+// each page of a stream. With Provable, a reader can ask for the proof of each event.
 func (a *App) ServeEvents(path string, opts ...Option) {
 	text := jsonObject{"type": "string"}
 	e := &endpoint{
@@ -45,7 +50,11 @@ func (a *App) ServeEvents(path string, opts ...Option) {
 			},
 		},
 	}
-	a.addEndpoint(e, opts)
+	a.addEndpoint(e, append(slices.Clone(opts), func(e *endpoint) {
+		if e.provable {
+			e.doc.Query = append(e.doc.Query, frontend.QueryDoc{Name: "event", Schema: text})
+		}
+	}))
 }
 
 // ServeOrganisationEvents is ServeEvents, but each caller of OrgCert reads the events of its

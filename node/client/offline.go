@@ -43,6 +43,7 @@ func (e *Expect) options() (o receipt.Options, err error) {
 type Verified struct {
 	TxID ledger.TxID
 	// Claims name application, caller, method, target and status: compare them with your own.
+	// The proof of an event has Claims.Event instead of the last four, and its value in Response.
 	Claims *answer.Claims
 	// Request and Response are the bodies. A signed request has zeros for its signature.
 	Request, Response []byte

@@ -118,7 +118,7 @@ func assembleProof(request []byte, a *Answer, receiptText []byte) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
-	if claims.Status != a.Status {
+	if claims.Event == nil && claims.Status != a.Status {
 		return nil, fmt.Errorf("its claims have the status %d", claims.Status)
 	}
 	return p.Marshal(), nil

@@ -54,6 +54,7 @@ func (a *App) callHandler(c *frontend.Context, h *api.Host) error {
 	o := a.Options(c)
 	a.provideForEndpoint(h, m, c)
 	h.Time, h.Log, h.OmitRequestLines = c, a.logScriptLine, a.cfg.OmitRequestLines
+	h.Events = c
 	e := api.Endpoint{
 		Module: m.Module, Function: m.Function, Method: c.Req.Method, Route: c.Endpoint.FullPath(),
 		ReuseKey: m.reuseKey(),

@@ -141,7 +141,7 @@ func (a *App) parseEndpoint(key string, row []byte) (frontend.Endpoint, bool) {
 		Verb: verb, Path: path, Mode: modes[m.Mode], Forwarding: forwardings[m.Forwarding],
 		Redirect: m.redirectStrategy(),
 		Hidden:   m.Hidden, Data: m, Handler: a.handleRequest,
-		SignedTarget: m.demandsSignedTarget(),
+		SignedTarget: m.demandsSignedTarget(), App: a.identifyApp,
 	}
 	if e.Mode == frontend.Historical {
 		e.Handler = a.handleHistorical

@@ -114,6 +114,8 @@ type Endpoint struct {
 	Authorize func(*Context) error
 	// Idempotency answers the repeat of a write with the first response; nil to run it again.
 	Idempotency *Idempotency
+	// App names the application in the proofs of the events that the endpoint emits. It may be nil.
+	App func(*Context) answer.App
 	// ProvenApp makes the endpoint provable, and names its application as the request's transaction
 	// sees it; nil for other endpoints.
 	ProvenApp func(*Context) answer.App

@@ -66,6 +66,9 @@ func (c *Context) respondWithEvents() (err error) {
 		return Errorf(http.StatusForbidden, CodeAuthorizationFailed,
 			"Events belong to an account: send a certificate, or a token with a subject.")
 	}
+	if cursor, ok := c.requestedEvent(); ok {
+		return c.respondWithEvent(account, cursor)
+	}
 	if !c.polls {
 		if c.reader, err = c.newEventReader(account); err != nil {
 			return err
@@ -128,10 +131,15 @@ func (c *Context) readEvents() (err error) {
 	if tx.Err() != nil {
 		return tx.Err()
 	}
+	return c.explainCursor(err)
+}
+
+// explainCursor turns an error about a cursor into a response. It returns any other as it is.
+func (c *Context) explainCursor(err error) error {
 	switch {
 	case errors.Is(err, events.ErrExpired):
 		err = Errorf(http.StatusGone, CodeEventCursorExpired,
-			"Events after this cursor are no longer kept: read again without a cursor.")
+			"The events that this cursor asks for are no longer kept: read again without a cursor.")
 	case errors.Is(err, events.ErrLost):
 		err = Errorf(http.StatusGone, CodeEventCursorLost,
 			"A recovery has lost the event of this cursor, or it is not of this account: read again without a cursor.")

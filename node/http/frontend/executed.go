@@ -88,7 +88,7 @@ func (c *Context) reportExecution() {
 // wantsEffect reports whether the client is told what the handler wrote. Clients of CCF are not,
 // and the node's own endpoints have effects outside their transactions.
 func (c *Context) wantsEffect() bool {
-	return c.Actor == appActor && c.Endpoint != nil && !c.Endpoint.servesEvents &&
+	return c.Actor == appActor && c.Endpoint != nil && (!c.Endpoint.servesEvents || c.onlyProves) &&
 		(c.wait.requested || c.Req.Attempt() != "")
 }
 

@@ -62,14 +62,25 @@ func (c *Context) checkProvable() error {
 	case c.headRequest != nil:
 		return Errorf(http.StatusBadRequest, CodeNotProvable,
 			"A proof needs the body of the response: send GET.")
+	case c.Endpoint.servesEvents:
+		if _, ok := c.requestedEvent(); !ok {
+			return Errorf(http.StatusBadRequest, CodeNotProvable,
+				"A proof is of one event: add ?event= and its cursor.")
+		}
 	}
 	return nil
+}
+
+// provesAnswer reports whether the handler's own answer may get claims. A job has no caller to give
+// them to, and an endpoint for events proves only those.
+func (c *Context) provesAnswer() bool {
+	return c.Endpoint.ProvenApp != nil && !c.IsJob() && !c.Endpoint.servesEvents
 }
 
 // isProvableRefusal reports whether a handler's error is an answer that it chose, at a provable
 // endpoint.
 func (c *Context) isProvableRefusal(err error) bool {
-	if c.Endpoint.ProvenApp == nil || c.IsJob() || errors.Is(err, refusal.ErrConflict) {
+	if !c.provesAnswer() || errors.Is(err, refusal.ErrConflict) {
 		return false
 	}
 	_, own := asError(err)
@@ -77,9 +88,9 @@ func (c *Context) isProvableRefusal(err error) bool {
 }
 
 // proveAnswer gives the transaction of a provable endpoint the claims of its answer. The stored
-// response of a repeat has them already, and a job has no caller to give them to.
+// response of a repeat has them already.
 func (c *Context) proveAnswer() error {
-	if c.Endpoint.ProvenApp == nil || !c.repeats.IsZero() || c.IsJob() {
+	if !c.provesAnswer() || !c.repeats.IsZero() {
 		return nil
 	}
 	for _, name := range [...]string{answer.Header, answer.UnprovenHeader, headerReceipt} {
@@ -134,7 +145,7 @@ func (c *Context) recordWithoutWrites() {
 
 var errStreamedProof = errors.New("a streamed response cannot be proven")
 
-// bindClaims puts the claims into the response, and their digest into the transaction.
+// bindClaims makes the claims of the handler's answer.
 func (c *Context) bindClaims() error {
 	req, resp := c.Req, c.Resp
 	if resp.Stream != nil {
@@ -142,6 +153,10 @@ func (c *Context) bindClaims() error {
 	}
 	if !answer.HasBody(req.Method, resp.Status) {
 		resp.Body = nil
+	}
+	now, err := c.Now()
+	if err != nil {
+		return err
 	}
 	signature := findSignature(req.Body)
 	request := answer.WithoutSignature(req.Body, signature.Size)
@@ -152,7 +167,13 @@ func (c *Context) bindClaims() error {
 		Request:   answer.Content{Type: req.Get(contentType), Digest: sha256.Sum256(request)},
 		Response:  answer.Content{Type: resp.Get(contentType), Digest: sha256.Sum256(resp.Body)},
 		AppClaims: c.opts.Claims, Inference: c.opts.Stamp, Signature: signature,
+		Time: now.UnixMilli(),
 	}
+	return c.stampAnswer(&claims)
+}
+
+// stampAnswer salts claims, and puts them into the response and their digest into the transaction.
+func (c *Context) stampAnswer(claims *answer.Claims) error {
 	rand.Read(claims.Salt[:])
 	var scratch [1 << 10]byte // most claims fit
 	text, err := claims.Append(scratch[:0])
@@ -161,7 +182,7 @@ func (c *Context) bindClaims() error {
 			"Nothing of this request was recorded, since %v: shorten or escape its path, query and content-type.", err)}
 	}
 	c.opts.Claims, c.opts.Stamp, c.opts.Answer = sha256.Sum256(text), false, true
-	resp.Set(answer.Header, encodeHeaderValue(text))
+	c.Resp.Set(answer.Header, encodeHeaderValue(text))
 	return nil
 }
 
@@ -203,7 +224,8 @@ func appendCredentials(list []answer.Credential, id *Identity) []answer.Credenti
 // a node that forwarded the request has nothing else.
 func provesNoWrite(resp *server.Response) bool {
 	text, err := base64.RawURLEncoding.DecodeString(resp.Get(answer.Header))
-	return err == nil && bytes.HasSuffix(text, []byte(answer.SuffixWithoutWrites))
+	return err == nil && (bytes.HasSuffix(text, []byte(answer.SuffixWithoutWrites)) ||
+		bytes.HasPrefix(text, []byte(answer.EventPrefix)))
 }
 
 // proofHeaderSize returns the bytes that the claims add to a response.

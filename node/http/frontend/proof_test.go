@@ -9,11 +9,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"concordat/ledger"
 	"concordat/ledger/answer"
 	"concordat/ledger/cose"
 	"concordat/ledger/proof"
+	"concordat/ledger/txtime"
 	"concordat/node/http/server"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
@@ -118,7 +120,9 @@ func (w *provingWorld) ownRows() int {
 }
 
 func TestClaimsNameRequestAndResponse(t *testing.T) {
-	w := newProvingWorld(t, nil)
+	w := newProvingWorld(t, func(c *Config) {
+		c.Clock = func() (time.Time, error) { return time.UnixMilli(1234), nil }
+	})
 	header := []string{"user", "u", "issuer", "i", "subject", "s", "and", "v", contentType, "a/b"}
 	got := w.claimsOf(w.call("POST", "/app/p/201?a=%20", "body", header...))
 	fixture.DeepEqual(t, got, &answer.Claims{
@@ -127,14 +131,27 @@ func TestClaimsNameRequestAndResponse(t *testing.T) {
 		Method: "POST", Target: "/app/p/201?a=%20", Status: 201, Wrote: true,
 		Request:   answer.Content{Type: "a/b", Digest: sha256.Sum256([]byte("body"))},
 		Response:  answer.Content{Type: "text/plain", Digest: sha256.Sum256([]byte("is "))},
-		AppClaims: ledger.Digest{9},
+		AppClaims: ledger.Digest{9}, Time: 1234,
 	})
+	tx := w.ledger.Begin()
+	defer tx.Release()
+	fixture.Equal(t, txtime.Recorded(tx), 1234)
 	fixture.Equal(t, w.ownRows(), 2)
 	empty := w.claimsOf(w.call("POST", "/app/p/204", ""))
 	fixture.Equal(t, empty.Response.Digest, sha256.Sum256(nil))
 	fixture.Equal(t, empty.Salt == got.Salt, false)
 	kept := w.claimsOf(w.prove("POST", "/app/p/200?kept"))
 	fixture.Equal(t, kept.Status == 500 && kept.Wrote, true)
+}
+
+func TestNoAnswerIsProvenWithoutTheTime(t *testing.T) {
+	w := newProvingWorld(t, func(c *Config) {
+		c.Clock = func() (time.Time, error) { return time.Time{}, errNoTime }
+	})
+	r := w.call("POST", "/app/p/200", "")
+	fixture.Contains(t, formatResponse(r), "503 ", CodeTimeUnavailable)
+	fixture.Equal(t, r.NotExecuted, true)
+	fixture.Equal(t, w.ownRows(), 0)
 }
 
 // No policy looks at these signatures, but that of another endpoint would accept them.

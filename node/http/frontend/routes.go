@@ -137,6 +137,8 @@ type Routes struct {
 	fallback  *Routes
 	style     *Style // the first that an endpoint has
 	digest    uint64 // see fingerprint
+	// provesEvents is true if an endpoint that serves events is provable.
+	provesEvents bool
 }
 
 // Hides lists the endpoints of the set below that these routes replace, as "GET /path".
@@ -179,6 +181,7 @@ func newRoutes(actorName string, endpoints []Endpoint, dynamic bool) *Routes {
 	for i := range r.all {
 		e := &r.all[i]
 		e.fullPath = "/" + actorName + e.Path
+		r.provesEvents = r.provesEvents || e.servesEvents && e.ProvenApp != nil
 		r.style = cmp.Or(r.style, e.Style)
 		r.digest += e.digestRoute()
 		if verbOrder(e.Verb) < 0 && r.err == nil {

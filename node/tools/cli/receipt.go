@@ -150,6 +150,8 @@ type receiptReport struct {
 	Statement bool `json:"transparent_statement,omitempty"`
 	// About is the result of --file.
 	About *statementReport `json:"statement,omitempty"`
+	// Event is what the proof of an event proves.
+	Event *eventReport `json:"event,omitempty"`
 	// Answer is what the proof of an answer proves.
 	Answer  *answerReport `json:"answer,omitempty"`
 	anchors string
@@ -236,7 +238,16 @@ func (a *app) verifyReceipt(f receiptFlags, name string) error {
 	if !v.Claims.IsZero() {
 		out.Claims = v.Claims.Hex()
 	}
-	return a.print(out, func(w io.Writer) { out.writeText(w, escape.Line(name)) })
+	return a.print(out.forJSON(), func(w io.Writer) { out.writeText(w, escape.Line(name)) })
+}
+
+// forJSON keeps a script from taking an event for an answer.
+func (v *receiptReport) forJSON() receiptReport {
+	out := *v
+	if v.Answer != nil && v.Answer.event != nil {
+		out.Answer, out.Event = nil, v.Answer.event
+	}
+	return out
 }
 
 // withReceiptExitCode tells a receipt that is false from a file that is no receipt.

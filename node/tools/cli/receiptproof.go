@@ -87,6 +87,9 @@ func (f *proofFlags) extendVerifier(service receiptVerifier,
 			return nil, err
 		}
 		report.facts = receiptfile.DescribeAnswer(p, v.Answer)
+		if v.Answer.Event != nil {
+			report.event = &eventReport{p.Claims, p.Response, report.AppMatch}
+		}
 		report.Unsigned = p.Unsigned(v.Answer)
 		return v.Receipt, f.checkApp(v.Answer.App)
 	}, report, nil
@@ -135,6 +138,14 @@ type answerReport struct {
 	// AppMatch: the app is the one that --app or --pin names.
 	AppMatch bool `json:"app_match,omitempty"`
 	facts    []receiptfile.Fact
+	event    *eventReport // takes its place in JSON
+}
+
+// eventReport is what the proof of an event adds.
+type eventReport struct {
+	Claims   json.RawMessage `json:"claims"`
+	Value    json.RawMessage `json:"value"`
+	AppMatch bool            `json:"app_match,omitempty"`
 }
 
 func (r *answerReport) writeText(w io.Writer) {

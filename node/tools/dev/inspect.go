@@ -23,6 +23,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
+	"concordat/js-apps/events"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/kv"
@@ -321,7 +322,7 @@ func (r *Rerun) compareWrites(rerunWrites ledger.WriteSet) {
 			continue
 		}
 		if w.Table == models.RecordsTable || w.Table == frontend.ProofsTable ||
-			strings.HasPrefix(w.Table, idempotency.Table) {
+			w.Table == events.OriginsTable || strings.HasPrefix(w.Table, idempotency.Table) {
 			continue // the node wrote it, not the script
 		}
 		at := [2]string{w.Table, w.Key}

@@ -2,6 +2,7 @@ package dev
 
 import (
 	"crypto/sha256"
+	"errors"
 	"strconv"
 
 	"concordat/js-apps/api"
@@ -17,6 +18,9 @@ func (r *Rerun) compareAnswer(p *ledgerPrefix, proven []byte, out *api.Response,
 	first, err := proof.ParseClaims(proven)
 	if err != nil {
 		return err
+	}
+	if first.Event != nil {
+		return errors.New("the transaction only proves an event: inspect " + first.Event.TxID.String())
 	}
 	var claims ledger.Digest
 	if !appliesWrites(out) {

@@ -51,7 +51,7 @@ func (x *Explorer) Receipt(ctx context.Context, b []byte) (*Evidence, error) {
 	return out, nil
 }
 
-// Proof verifies the proof of an answer as Receipt does, and says what was asked and answered.
+// Proof verifies the proof of an answer or an event as Receipt does, and says what it proves.
 func (x *Explorer) Proof(ctx context.Context, b []byte) (*Evidence, error) {
 	p, err := proof.Parse(b)
 	if err != nil {
@@ -63,7 +63,7 @@ func (x *Explorer) Proof(ctx context.Context, b []byte) (*Evidence, error) {
 	}
 	out, err := x.Receipt(ctx, p.Receipt)
 	if err == nil && (out.Valid || out.Consistent) {
-		out.Answer = receiptfile.DescribeAnswer(p, v.Answer)
+		out.Answer, out.IsEvent = receiptfile.DescribeAnswer(p, v.Answer), v.Answer.Event != nil
 	}
 	return out, err
 }

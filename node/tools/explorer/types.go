@@ -198,4 +198,6 @@ type Evidence struct {
 	Claims     string `json:"claims_digest,omitempty"`
 	// Answer is what the proof of an answer says.
 	Answer []receiptfile.Fact `json:"answer,omitempty"`
+	// IsEvent is true if that is about an event.
+	IsEvent bool `json:"is_event,omitempty"`
 }

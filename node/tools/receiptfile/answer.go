@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"concordat/ledger/answer"
@@ -32,9 +33,20 @@ type Fact struct {
 // maxShownBody bounds what a Fact shows of a body, in bytes.
 const maxShownBody = 2000
 
+const timeLayout = "2006-01-02T15:04:05.000Z"
+
 // DescribeAnswer says in words what a verified proof with these claims proves.
 func DescribeAnswer(p *proof.Proof, c *answer.Claims) []Fact {
 	facts := []Fact{{"app", DescribeApp(c.App)}}
+	if c.Time != 0 {
+		facts = append(facts, Fact{"time", time.UnixMilli(c.Time).UTC().Format(timeLayout)})
+	}
+	if e := c.Event; e != nil {
+		facts = append(facts,
+			Fact{"emitted", fmt.Sprintf("in transaction %s, with index %d", e.TxID, e.Index)},
+			Fact{"to", escape.Exact(e.To)})
+		return append(facts, describeBody("event", "", p.Response)...)
+	}
 	for _, credential := range c.Caller {
 		facts = append(facts, describeCredential(credential)...)
 	}

@@ -6,6 +6,6 @@ export { type RequestCredential, sign, type Signer, type Token } from "./credent
 export { VerificationError } from "./errors.js";
 export type { OnError } from "./failures.js";
 export { CallError, NotRunError, OutcomeUnknownError, RefusedError } from "./outcomes.js";
-export type { Claims } from "./proof.js";
+export type { Claims, EventClaims } from "./proof.js";
 export type { Result } from "./result.js";
 export { type Expected, type Verdict, verify } from "./verify.js";

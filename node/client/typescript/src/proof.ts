@@ -1,4 +1,4 @@
-// The file that proves an answer (docs/spec/proofs.md).
+// The file that proves an answer or an event (docs/spec/proofs.md).
 import { base64urlnopad } from "@scure/base";
 import { Tagged } from "cborg";
 import { concat, equal, sha256Hex, toBytes, toText } from "./bytes.js";
@@ -7,6 +7,7 @@ import { decodeCbor, Label } from "./cose.js";
 
 const FILE_VERSION = "concordat-proof/1";
 const CLAIMS_VERSION = "concordat-answer/1";
+const EVENT_VERSION = "concordat-event/1";
 const MAX_CLAIMS_BYTES = 4096;
 
 /** The codec takes many times its input in memory, so a large body goes through it in pieces. */
@@ -23,7 +24,16 @@ export interface Claims {
     measurement?: string;
     host_data?: string;
   };
-  caller: { policy: string; id?: string; account?: string; issuer?: string; subject?: string }[];
+  /** Of the transaction, in milliseconds since 1970. Proofs of 0.4.0 have none. */
+  time?: number;
+  caller: {
+    policy: string;
+    id?: string;
+    account?: string;
+    organisation?: string;
+    issuer?: string;
+    subject?: string;
+  }[];
   method: string;
   target: string;
   request_type: string;
@@ -37,6 +47,20 @@ export interface Claims {
   claims_digest?: string;
   inference?: boolean;
   wrote: boolean;
+}
+
+/** An event can have many proofs. `transaction_id`, `to` and `index` tell it from all others. */
+export interface EventClaims extends Pick<Claims, "version" | "salt" | "app"> {
+  time: number;
+  to: string;
+  /** The transaction that emitted the event. The proof's receipt is of a later one. */
+  transaction_id: string;
+  index: number;
+  value_digest: string;
+}
+
+export function isEvent(claims: Claims | EventClaims): claims is EventClaims {
+  return claims.version === EVENT_VERSION;
 }
 
 /** A part of a request. */
@@ -59,7 +83,9 @@ export async function encodeProof(proof: Proof): Promise<Uint8Array> {
 /** Puts zeros for a signature, with which a holder of the proof could send the request again. */
 export function withoutSignature(request: Uint8Array, claims: Uint8Array): Uint8Array {
   try {
-    const { signature_size: size } = JSON.parse(toText(claims)) as Claims;
+    const { version, signature_size: size } = JSON.parse(toText(claims)) as Claims;
+    // A signed request for an event has its cursor, which tells of other events.
+    if (version === EVENT_VERSION) return new Uint8Array();
     return size ? new Uint8Array(request).fill(0, -size) : request;
   } catch {
     return request; // `verify` refuses such claims.
@@ -83,10 +109,16 @@ export async function parseProof(file: Uint8Array, json: Record<string, unknown>
 }
 
 /** Reads the claims, and compares them with both bodies. It verifies no signature. */
-export async function parseClaims({ claims, request, response }: Proof): Promise<Claims> {
+export async function parseClaims(proof: Proof): Promise<Claims | EventClaims> {
+  const { claims, request, response } = proof;
   check(claims.length <= MAX_CLAIMS_BYTES, "the claims are too long");
   const json = asObject(JSON.parse(toText(claims)));
-  check(json.version === CLAIMS_VERSION, `this library reads only ${CLAIMS_VERSION}`);
+  if (json.version === EVENT_VERSION) {
+    check(request.length === 0, "a request was added to the proof of an event");
+    check(json.value_digest === (await sha256Hex(response)), "another value was emitted");
+    return json as unknown as EventClaims;
+  }
+  check(json.version === CLAIMS_VERSION, "the claims have an unknown version");
   asHexDigest(json.salt);
   check(json.request_digest === (await sha256Hex(request)), "another request was answered");
   check(json.response_digest === (await sha256Hex(response)), "another response was given");

@@ -8,7 +8,9 @@ import { VerificationError } from "./errors.js";
 import { checkOptions } from "./options.js";
 import {
   type Claims,
+  type EventClaims,
   findUnsigned,
+  isEvent,
   type Part,
   parseClaims,
   parseProof,
@@ -44,7 +46,7 @@ export interface Verdict {
   transactionId: string;
   /** The digest of the ledger's entry, in hex. */
   writeSetDigest: string;
-  /** Only a proof has it. Compare app, caller, target and status with what you expect. */
+  /** Of the proof of an answer. Compare app, caller, target and status with what you expect. */
   answer?: {
     claims: Claims;
     request: Uint8Array;
@@ -52,6 +54,8 @@ export interface Verdict {
     /** What no signature of the caller covers. */
     unsigned: Part[];
   };
+  /** Of the proof of an event. Compare app and receiver with what you expect. */
+  event?: { claims: EventClaims; value: unknown };
 }
 
 /** What a file says, and the receipt whose signatures must bear that out. */
@@ -154,6 +158,11 @@ async function matchProof(proof: Proof, expected: Expected): Promise<Parsed> {
       claims.app.kind === "voted" && claims.app.digest === expected.app,
       "another app answered",
     );
+  }
+  if (isEvent(claims)) {
+    check(expected.claims === undefined, "the proof of an event has no claims of the app");
+    const event = { claims, value: JSON.parse(toText(proof.response)) as unknown };
+    return { receipt, verdict: { ...matchTransaction(receipt, expected), event } };
   }
   if (expected.claims !== undefined) {
     check(claims.claims_digest === (await sha256Hex(expected.claims)), "the app set other claims");

@@ -199,3 +199,31 @@ test("a large body is encoded as one text", async () => {
   assert.ok(Buffer.from(file).includes(`"request":"${bytes.toString("base64url")}"`));
   assert.ok(bytes.equals(decodePart(bytes.toString("base64url"))));
 });
+
+const events = vectors<typeof proofs>("events");
+
+for (const vector of events.proofs) {
+  test(`events: ${vector.name}`, async () => {
+    const args = [vector.file, events.certificates[vector.trust]!, demandsOf(vector)] as const;
+    if (!vector.valid) return refuses(...args);
+    const { answer, event } = await verify(...args);
+    assert.equal((answer ?? event)?.claims.time, 1_800_000_000_250);
+  });
+}
+
+test("the proof of an event has no request, and is no answer", async () => {
+  const { file } = events.proofs[0]!;
+  const parts = JSON.parse(file) as Record<"claims" | "response" | "receipt_bytes", string>;
+  const headers = new Headers({
+    "x-concordat-proof": parts.claims,
+    "x-concordat-receipt": parts.receipt_bytes,
+  });
+  const request = Buffer.from("signed");
+  const proof = await proofOf({ status: 200, headers, body: decodePart(parts.response) }, request);
+  const trusted = events.certificates.service!;
+  const { answer, event } = await verify(proof, trusted, { app: events.app_digest });
+  assert.equal(answer, undefined);
+  const { to, transaction_id: id, index } = event!.claims;
+  assert.deepEqual([to, id, index, event!.value], ["org:north", "2.5", 1, { paid: "5 €" }]);
+  await refuses(proof, trusted, { app: "0".repeat(64) });
+});

@@ -51,7 +51,7 @@ export function Check({ ledger }) {
           ${a.transaction_id && html` <a href="#/tx/${a.transaction_id}">Transaction ${a.transaction_id}</a>`}<//
         >`
       }
-      ${a?.answer && html`<${Card} title="Request and answer"><${Facts} of=${a.answer.map(fact)} /><//>`}
+      ${a?.answer && html`<${Card} title=${a.is_event ? "Event" : "Request and answer"}><${Facts} of=${a.answer.map(fact)} /><//>`}
       ${a?.valid && ledger.unprotected && html`<${Notice} kind="care">⚠ ${ledger.unprotected}<//>`}
     </div>
   </section>`;

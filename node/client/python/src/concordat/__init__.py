@@ -5,7 +5,7 @@ from ._client import AsyncClient, Client, connect, connect_async
 from ._credentials import Certificate, Credential, Signer, Token
 from ._errors import ConcordatError, VerificationError
 from ._outcomes import CallError, NotRunError, OutcomeUnknownError, RefusedError
-from ._proof import Answer, Verdict, verify
+from ._proof import Answer, ProvenEvent, Verdict, verify
 from ._result import Event, Page, Result
 
 __all__ = [
@@ -20,6 +20,7 @@ __all__ = [
     "NotRunError",
     "OutcomeUnknownError",
     "Page",
+    "ProvenEvent",
     "RefusedError",
     "Result",
     "Signer",

@@ -1,4 +1,4 @@
-"""The file that proves an answer (docs/spec/proofs.md), and `verify`."""
+"""The file that proves an answer or an event (docs/spec/proofs.md), and `verify`."""
 
 import base64
 import json
@@ -20,6 +20,7 @@ from ._receipt import Receipt, parse_receipt
 _MAX_FILE_BYTES = 64 << 20
 _MAX_CLAIMS_BYTES = 4096
 _PARTS = ("claims", "request", "response", "receipt_bytes")
+EVENT_VERSION = "concordat-event/1"
 _INFERENCE = b'{"version":"concordat-inference/'
 
 
@@ -29,6 +30,7 @@ class Answer:
 
     The last `signature_size` bytes of a signed `request` are zeros, so it cannot be sent again.
     `unsigned` lists which of "method", "target" and "body" no signature of the caller covers.
+    `time` is the transaction's, in milliseconds since 1970. Proofs of 0.4.0 have none.
     """
 
     app: dict[str, str]
@@ -44,15 +46,32 @@ class Answer:
     response: bytes = field(repr=False)
     wrote: bool
     unsigned: tuple[str, ...] = ("method", "target", "body")
+    time: int | None = None
+
+
+@dataclass(frozen=True)
+class ProvenEvent:
+    """Which app emitted which value to which account, in which transaction and when.
+
+    An event can have many proofs. `transaction_id`, `to` and `index` tell it from all others.
+    """
+
+    app: dict[str, str]
+    to: str
+    transaction_id: str
+    index: int
+    time: int
+    value: Any = field(repr=False)
 
 
 @dataclass(frozen=True)
 class Verdict:
-    """What is proven. A bare receipt has no `answer`."""
+    """What is proven. A proof has either `answer` or `event`, and a bare receipt neither."""
 
     transaction_id: str
     claims_digest: bytes | None
     answer: Answer | None
+    event: ProvenEvent | None = None
 
 
 def decode_base64url(text: str) -> bytes:
@@ -140,7 +159,8 @@ def _verify_signatures(
 def _check_demands(verdict: Verdict, transaction_id: str | None, apps: list[str | None]) -> None:
     is_demanded = transaction_id in (None, verdict.transaction_id)
     require(is_demanded, f"the file is about transaction {verdict.transaction_id}")
-    proven = verdict.answer.app if verdict.answer else {}
+    subject = verdict.answer or verdict.event
+    proven = subject.app if subject else {}
     voted = proven.get("digest") if proven.get("kind") == "voted" else None
     for demanded in apps:
         require(demanded in (None, voted), "the file does not prove an answer of this app")
@@ -188,6 +208,10 @@ def _parse_proof(
     require(is_stamped, "no node gave this answer in the transaction of the receipt")
     require(len(claims_text) <= _MAX_CLAIMS_BYTES, "the claims are too long")
     claims = json.loads(claims_text)
+    if claims["version"] == EVENT_VERSION:
+        require(demanded is None, "the proof of an event has no claims of the app")
+        event = _match_event(claims, request, response)
+        return Verdict(_format_transaction(leaf), None, None, event), receipt
     answer = _match_answer(claims, request, response)
     digest = parse_digest(claims["claims_digest"]) if "claims_digest" in claims else None
     if demanded is not None:
@@ -195,6 +219,19 @@ def _parse_proof(
         is_genuine = claims.get("inference") or not demanded.startswith(_INFERENCE)
         require(is_genuine, "an app set these claims, and no model gave them")
     return Verdict(_format_transaction(leaf), digest, answer), receipt
+
+
+def _match_event(claims: dict[str, Any], request: bytes, value: bytes) -> ProvenEvent:
+    require(not request, "a request was added to the proof of an event")
+    require(claims["value_digest"] == sha256(value).hex(), "another value was emitted")
+    return ProvenEvent(
+        app=dict(claims["app"]),
+        to=claims["to"],
+        transaction_id=claims["transaction_id"],
+        index=claims["index"],
+        time=claims["time"],
+        value=json.loads(value),
+    )
 
 
 def _match_answer(claims: dict[str, Any], request: bytes, response: bytes) -> Answer:
@@ -215,6 +252,7 @@ def _match_answer(claims: dict[str, Any], request: bytes, response: bytes) -> An
         response=response,
         wrote=claims["wrote"],
         unsigned=_find_unsigned(claims, request),
+        time=claims.get("time"),
     )
 
 

@@ -10,7 +10,7 @@ from typing import Any
 import httpx
 
 from ._errors import ConcordatError, VerificationError
-from ._proof import decode_base64url, encode_proof, fits_response
+from ._proof import EVENT_VERSION, decode_base64url, encode_proof, fits_response
 
 _MALFORMED = (ValueError, LookupError, TypeError, AttributeError, RecursionError)
 
@@ -91,7 +91,10 @@ class Result:
 def _without_signature(request: bytes, claims: bytes) -> bytes:
     """Put zeros for a signature, with which a holder of the proof could send the request again."""
     try:
-        kept = request[: len(request) - json.loads(claims).get("signature_size", 0)]
+        members = json.loads(claims)
+        if members.get("version") == EVENT_VERSION:
+            return b""  # a signed one has the cursor, which tells of other events
+        kept = request[: len(request) - members.get("signature_size", 0)]
     except _MALFORMED:
         return request  # `verify` refuses such claims
     return kept.ljust(len(request), b"\0")
