@@ -24,6 +24,7 @@ var limits = map[string][]page.Limit{
 		{Row: "hot key", Column: "ratio", Most: 1.7},
 		{Row: "history", Column: "ratio", Most: 0.45},
 		{Row: "provable write", Column: "ratio", Most: 1.15},
+		{Row: "org_cert", Column: "ratio", Most: 1.1},
 	},
 	"builtins": {
 		{Row: "entry", Column: "ratio", Most: 1.5},

@@ -33,11 +33,16 @@ func (r sectionRun) measureProofs() (list []*costRatio, err error) {
 }
 
 func (r sectionRun) compareProvable(g *costRatio, s *benchService, path string) error {
-	var callers [2][]load.Caller
-	for i, request := range []func(conn, i int) []byte{
+	return r.compareRequests(g, s,
 		writeRequests(path+"/", valueSize, "x-concordat-wait: committed+receipt\r\n"),
-		writeRequests(path+"-provable/", valueSize, "x-concordat-wait: "+answer.Wait+"\r\n"),
-	} {
+		writeRequests(path+"-provable/", valueSize, "x-concordat-wait: "+answer.Wait+"\r\n"))
+}
+
+// compareRequests measures the CPU for one kind of request, divided by that for a base.
+func (r sectionRun) compareRequests(g *costRatio, s *benchService,
+	base, other func(conn, i int) []byte) error {
+	var callers [2][]load.Caller
+	for i, request := range []func(conn, i int) []byte{base, other} {
 		writers, err := s.connectCallers(benchRow{shapes: r.shapes, request: request})
 		if err != nil {
 			return err

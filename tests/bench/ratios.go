@@ -72,12 +72,13 @@ func (r sectionRun) printApps(w io.Writer) error {
 func (r sectionRun) measureAll() (list []*costRatio, err error) {
 	for _, measure := range []func() ([]*costRatio, error){
 		r.measureHandlers, r.measurePages, r.measureHotKeys, r.measureHistory, r.measureProofs,
+		r.measureOrgCert,
 	} {
 		more, failed := measure()
 		list, err = append(list, more...), errors.Join(err, failed)
 	}
 	if len(list) == 0 && err == nil {
-		err = fmt.Errorf("no row begins with %q: they begin with handlers, page, hot key, history or provable",
+		err = fmt.Errorf("no row begins with %q: they begin with handlers, page, hot key, history, provable or org_cert",
 			r.only)
 	}
 	return list, err

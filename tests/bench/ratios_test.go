@@ -56,6 +56,7 @@ func TestEveryRatioIsMeasured(t *testing.T) {
 		"history: ranges of 20 ÷ 0.2.0", "history: one range of 200 ÷ 0.2.0 in ranges of 20",
 		"provable write ÷ write with a receipt: JavaScript",
 		"provable write ÷ write with a receipt: Go",
+		"org_cert ÷ user_cert: JavaScript", "org_cert ÷ user_cert: Go",
 	})
 }
 

@@ -34,6 +34,10 @@ func benchEndpoints() []frontend.Endpoint {
 		{Verb: "POST", Path: "/bench-public/{id}", Auth: users, Handler: writeHandler(publicMap)},
 		{Verb: "POST", Path: "/bench-token/{id}", Auth: tokens, Handler: writeHandler(Map)},
 		{Verb: "GET", Path: "/bench/{id}", Auth: users, Mode: frontend.ReadOnly, Handler: readValue},
+		{
+			Verb: "GET", Path: "/bench-org/{id}", Auth: []frontend.Policy{policies.OrgCert()},
+			Mode: frontend.ReadOnly, Handler: readValue,
+		},
 		{Verb: "POST", Path: "/bank/{from}/{to}", Auth: users, Handler: runSmallBank},
 		{Verb: "POST", Path: "/go/rows", Auth: users, Handler: writeRows},
 		{Verb: "GET", Path: "/go/row/{key}", Auth: users, Mode: frontend.ReadOnly, Handler: readRow},
