@@ -114,8 +114,12 @@ func TestInvoiceSampleManual(t *testing.T) {
 	for line := range strings.Lines(strings.Join(codeBlocks(page, "js"), "")) {
 		fixture.Contains(t, source, line)
 	}
+	page = runBefore(t, page, "### Revoke a certificate", `
+concordat receipt verify event.json --service-cert $CA --output json |
+  jq -e '.answer == null and .event.claims.to == "org:north" and .event.value.type == "duplicate"'`)
 	expectInOrder(t, runPage(t, fakeCheckout(t), page),
-		"409 DuplicateInvoice", "free.json is valid", "refused.json is valid")
+		"409 DuplicateInvoice", "free.json is valid", "refused.json is valid",
+		"event.json is valid", "is revoked")
 }
 
 // The service is the one that DEPLOY.md founds.

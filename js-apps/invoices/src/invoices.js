@@ -1,11 +1,11 @@
-// Banks make sure that no invoice is financed twice. Each bank is a user, and none learns which
-// other bank holds an invoice.
+// Banks make sure that no invoice is financed twice. A bank is an organisation with its own
+// certificate authority, or a single user. None learns which other bank holds an invoice.
 
-/** @typedef {ccf.Request<ccf.CertCaller>} BankRequest */
+/** @typedef {ccf.Request<ccf.OrgCaller | ccf.CertCaller>} BankRequest */
 /**
  * A row of the private table "pledges", whose key is the invoice.
  * @typedef {object} Pledge
- * @property {string} bank its account, which outlasts its certificate
+ * @property {string} bank its account, which outlasts its certificates
  * @property {"reserved" | "financed"} status
  */
 
@@ -24,7 +24,7 @@ export function check(request) {
 export function finance(request) {
   const invoice = invoiceOf(request);
   if (!invoice) return failure(400, "InvalidInput", INVALID_INVOICE);
-  const bank = request.caller.account;
+  const bank = bankOf(request);
   const held = readPledge(invoice);
   if (held && (held.bank !== bank || held.status === "financed")) {
     return refuse(invoice, held, bank);
@@ -39,7 +39,7 @@ export function reserve(request) {
   if (!invoice) return failure(400, "InvalidInput", INVALID_INVOICE);
   const seconds = secondsOf(request);
   if (!seconds) return failure(400, "InvalidInput", 'Send {"seconds": N}, for at most a week.');
-  const bank = request.caller.account;
+  const bank = bankOf(request);
   const held = readPledge(invoice);
   if (held) return refuse(invoice, held, bank);
 
@@ -66,6 +66,14 @@ export function expire(request) {
 /** Every bank may read events. The node gives each only its own. */
 export function admitReader() {
   return {};
+}
+
+/**
+ * Returns the bank's account. All servers and clerks of an organisation act for it.
+ * @param {BankRequest} request
+ */
+function bankOf({ caller }) {
+  return caller.policy === "org_cert" ? `org:${caller.organisation}` : caller.account;
 }
 
 /**

@@ -26,6 +26,40 @@ test("only the holder is warned, and no bank is named", (service) => {
   assert.equal(south.call("GET", "/app/events").json().events.length, 0);
 });
 
+test("all callers of a bank act for it, and read its events", (service) => {
+  const [server, clerk] = [service.orgCaller("north", "pay1"), service.orgCaller("north", "erin")];
+  const south = service.orgCaller("south", "pay1");
+  server.call("POST", `${PATH}/reserve`, forAMinute);
+  assert.equal(south.call("POST", `${PATH}/finance`).status, 409);
+  assert.equal(clerk.call("POST", `${PATH}/finance`).status, 200);
+  for (const reader of [server, clerk]) {
+    const { cursor, events } = reader.call("GET", "/app/events").json();
+    assert.deepEqual(events[0].value, { type: "duplicate", invoice });
+    assert.deepEqual(reader.call("GET", `/app/events?after=${cursor}`).json().events, []);
+  }
+  assert.deepEqual(south.call("GET", "/app/events").json().events, []);
+});
+
+test("a retry with a renewed certificate gets the first answer", (service) => {
+  const [old, renewed] = [service.orgCaller("north", "pay1"), service.orgCaller("north", "pay1")];
+  const headers = { "idempotency-key": crypto.randomUUID() };
+  assert.notEqual(renewed.id, old.id);
+  assert.equal(old.call("POST", `${PATH}/finance`, { headers }).status, 200);
+  assert.equal(renewed.call("POST", `${PATH}/finance`, { headers }).status, 200);
+});
+
+test("only its bank gets the proof that a reservation has expired", (service) => {
+  const [north, south] = [service.orgCaller("north", "pay1"), service.orgCaller("south", "pay1")];
+  const headers = { "x-concordat-wait": "committed+proof" };
+  north.call("POST", `${PATH}/reserve`, forAMinute);
+  service.advanceTime(60_000);
+  const path = `/app/events?event=${north.call("GET", "/app/events").json().events[0].cursor}`;
+  const proven = north.call("GET", path, { headers });
+  assert.deepEqual(proven.json(), { type: "expired", invoice });
+  assert.ok(proven.headers["x-concordat-proof"]);
+  assert.equal(south.call("GET", path, { headers }).status, 410);
+});
+
 test("a retry gets the first answer, and warns nobody again", (service) => {
   const [north, south] = [service.user("north"), service.user("south")];
   const headers = { "idempotency-key": crypto.randomUUID() };

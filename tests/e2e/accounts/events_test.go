@@ -173,7 +173,7 @@ func TestARecoveryThatLostEventsIsTold(t *testing.T) {
 			fixture.Must(n.URL())(t)
 	}
 	c, url := connect()
-	c.post(url+"/go/emit?to="+erin, "1").Must(200)
+	emitted := c.post(url+"/go/emit?to="+erin, "1").Must(200).TxID()
 	kept := c.expectPage(url+"/go/events", "1")
 	backup := t.TempDir()
 	n.CopyLedger(backup)
@@ -189,6 +189,8 @@ func TestARecoveryThatLostEventsIsTold(t *testing.T) {
 		c.get(url+"/go/events?after="+lost).Refused(410, "EventCursorLost")
 	}
 	c.expectPage(url+"/go/events?after="+kept, "2", "3")
+	fixture.Equal(t, c.proveEvent(url+"/go/org/events", kept, s.Cert).Claims.Event.TxID, emitted)
+	c.get(url+"/go/org/events?event="+lost).Refused(410, "EventCursorLost")
 
 	open := c.stream(url + "/go/events")
 	n.Stop() // it fails unless the node ends by itself

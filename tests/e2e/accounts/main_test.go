@@ -70,6 +70,7 @@ func buildApp(a *app.App) error {
 		return c.Emit(to, json.RawMessage(c.Body()), time.Hour)
 	}, app.Auth(app.NoAuth))
 	a.ServeEvents("/go/events", app.Auth(app.UserCert, app.JWT, named))
+	addOrganisationEndpoints(a, named)
 	return nil
 }
 
