@@ -20,8 +20,14 @@ const powerOffArgument = "machine-power-off"
 const kernelThreadsPID = 2
 
 // RunIfFirst does not return if the kernel of an image started this process. The first process of
-// a container lacks the variable.
+// a container lacks the variable. For both the first process and its node, it makes faults fatal.
 func RunIfFirst(args []string) {
+	if os.Getenv(roleVariable) != "" {
+		if err := makeFaultsFatal(); err != nil {
+			fmt.Fprintf(os.Stderr, "%sno node starts: %v\n", LogPrefix, err)
+			os.Exit(1)
+		}
+	}
 	switch {
 	case os.Getpid() == 1 && os.Getenv(roleVariable) == roleFirst:
 		runFirst()
