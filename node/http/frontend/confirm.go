@@ -85,7 +85,7 @@ func (c *Context) passBarrier() (at ledger.Seqno, err error) {
 // confirmed. It returns false when that was stale or rolled back: the request must run again.
 func (c *Context) confirmResponse(cause error) (done bool) {
 	if !c.wantsConfirmation() || !c.restsOnReads(cause) {
-		return true
+		return c.confirmNoEvents()
 	}
 	switch err := c.confirmSnapshot(); {
 	case errors.Is(err, errStaleSnapshot) && !c.execution.calledBack:

@@ -33,6 +33,8 @@ type eventReader struct {
 	// Results of the latest run.
 	page     events.Page
 	snapshot ledger.TxID
+	// committed is how far that snapshot was known to be committed.
+	committed ledger.Seqno
 
 	// These are set if it waits.
 	frontend *Frontend

@@ -106,6 +106,7 @@ func (c *Context) readEvents() (err error) {
 		return errStaleSnapshot
 	}
 	r.snapshot = tx.SnapshotID()
+	r.committed = min(committed, r.snapshot.Seqno)
 	r.page, err = events.Read(tx, r.account, r.after, committed)
 	if tx.Err() != nil {
 		return tx.Err()
