@@ -51,6 +51,8 @@ func TestTheCheckOfHardwareHoldsButIsNotConfidential(t *testing.T) {
 		"held: after a power cut the service comes back", "held: a request to power off",
 		"held: the boot changed-kernel", "held: the boot extra-inputs", "note: the machine's clock",
 		"note: writes per second", "NOT CONFIDENTIAL")
+	fixture.Contains(t, fixture.File(t, folder, "logs", "console.log"), "Linux version",
+		"machine: ACPI's interpreter is off")
 	fixture.Contains(t, fixture.File(t, folder, "host.json"), "QEMU emulator version",
 		m.Outputs[image.FirmwareFile])
 	if strings.Contains(out, "EVERYTHING HELD") || strings.Contains(out, "processor's evidence") {

@@ -51,14 +51,14 @@ func (c *check) runLocal(ctx context.Context) {
 	if !held {
 		return
 	}
-	held = c.runSteps(ctx, s.steps())
-	if !held {
+	if c.runSteps(ctx, s.steps()) {
+		s.checkSealedData(ctx)
+		c.checkBoots(ctx)
+	} else {
 		c.add(Step{NotChecked, claimSealed, afterFailure})
 		c.add(Step{NotChecked, claimBoots, afterFailure})
-		return
 	}
-	s.checkSealedData(ctx)
-	c.checkBoots(ctx)
+	c.runStep(ctx, step{claimConsole, s.noteConsole})
 }
 
 func (s *service) steps() []step {

@@ -33,7 +33,8 @@ func imageRunCommand(base *cmdutil.App) *cobra.Command {
 		Short: "Run a machine image in QEMU, and print its log",
 		Long: "Takes the folder of an image, and a disk of `concordat image disk`. It uses SEV-SNP or TDX where this host has them.\n" +
 			"Elsewhere it emulates the machine, which protects nothing, and in which only a node on the virtual platform starts.\n" +
-			"It starts the machine again when that restarts. SIGINT or SIGTERM asks it to power off, and a second one cuts its power.",
+			"It starts the machine again when that restarts, but fails after a boot that did not reach the first process.\n" +
+			"SIGINT or SIGTERM asks it to power off, and a second one cuts its power.",
 		Example: "  concordat image run dist/machine/snp data.img --publish 0.0.0.0:8000,0.0.0.0:9000",
 		Args: func(c *cobra.Command, args []string) error {
 			if dash := c.ArgsLenAtDash(); dash >= 0 {

@@ -28,11 +28,16 @@ func (w *workspace) changedInitrd() Boot {
 func (w *workspace) changedCommandLine(name string) Boot {
 	m := *w.manifest
 	m.CommandLine += " quiet"
+	return w.changedImage(name, w.commandLineFiles(&m))
+}
+
+// commandLineFiles returns the files that have a manifest's command line.
+func (w *workspace) commandLineFiles(m *image.Manifest) map[string][]byte {
 	manifest, err := json.Marshal(m)
 	w.record(err)
-	return w.changedImage(name, map[string][]byte{
+	return map[string][]byte{
 		image.ManifestFile:              manifest,
 		image.CommandLineFile:           []byte(m.CommandLine),
 		image.TerminatedCommandLineFile: []byte(m.CommandLine + "\x00"),
-	})
+	}
 }

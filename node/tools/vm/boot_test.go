@@ -62,3 +62,18 @@ func TestARefusalOfTheFirmwareEndsTheRun(t *testing.T) {
 	ofAnApp := strings.NewReader("machine: started\r\n" + refusal)
 	fixture.Equal(t, copyLog(io.Discard, ofAnApp, io.Discard), restarted)
 }
+
+func TestABootWithoutAFirstProcessEndsTheRun(t *testing.T) {
+	const loader = "echo loader: starting the measured kernel; "
+	for script, want := range map[string]string{
+		":":                   "during its boot, in the firmware",
+		"echo BdsDxe: a disk": "during its boot, in the firmware",
+		loader:                "during its boot, in the kernel",
+
+		loader + "echo firmware: the kernel returned":                            ErrRefused.Error(),
+		`if test -e "$0"; then ` + loader + `else : >"$0"; echo machine: up; fi`: "boot, in the kernel",
+	} {
+		r := Runner{Program: "sh", Log: io.Discard, Args: []string{"-c", script, t.TempDir() + "/booted"}}
+		fixture.Fails(t, r.Run(), want, script)
+	}
+}

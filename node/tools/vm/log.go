@@ -20,11 +20,16 @@ const maxLineSize = 64 << 10
 // RefusalPrefix begins the last line of a firmware that starts no kernel.
 const RefusalPrefix = "firmware: "
 
+// LoaderPrefix begins the line that the image's own firmware prints before it starts the kernel.
+const LoaderPrefix = "loader: "
+
 // ending is what a log says about the end of its machine.
 type ending int
 
 const (
-	restarted ending = iota
+	silent   ending = iota // neither the loader nor the first process has printed a line
+	inKernel               // only the loader has
+	restarted
 	poweredOff
 	refused
 )
@@ -58,11 +63,14 @@ func copyLog(log io.Writer, serial io.Reader, keys io.Writer) (end ending) {
 		switch {
 		case continued:
 		case line == machine.OffLine:
-			end = poweredOff
+			started, end = true, poweredOff
 			_, _ = io.WriteString(keys, quit) // with ACPI it ends by itself
+		case started:
 		case strings.HasPrefix(line, machine.LogPrefix):
-			started = true
-		case strings.HasPrefix(line, RefusalPrefix) && !started:
+			started, end = true, restarted
+		case strings.HasPrefix(line, LoaderPrefix):
+			end = inKernel
+		case strings.HasPrefix(line, RefusalPrefix):
 			end = refused
 		}
 	}

@@ -34,6 +34,20 @@ var ErrPowerCut = errors.New("the power was cut before the machine had stopped")
 // ErrRefused means that the firmware started no kernel. Another start would end in the same way.
 var ErrRefused = errors.New("the firmware refused to start the machine, and its last line says why: use the image's files as they were built, with enough memory")
 
+// ErrBootFailed means that a machine ended before its first process had printed a line. To QEMU a
+// triple fault or a kernel's panic looks like a restart, but another start would end alike.
+var ErrBootFailed = errors.New("the machine ended during its boot")
+
+// describeFailedBoot says how far such a boot came.
+func describeFailedBoot(end ending) error {
+	where := "in the firmware, or in the kernel if this firmware is one that prints no `loader:` line"
+	if end == inKernel {
+		where = "in the kernel, which the firmware had verified and started"
+	}
+	return fmt.Errorf("%w, %s: run `concordat image check`, whose last boot has a console",
+		ErrBootFailed, where)
+}
+
 // Runner runs a machine.
 type Runner struct {
 	Program string
@@ -91,6 +105,8 @@ func (r *Runner) runOnce() (restart bool, err error) {
 		return false, ErrRefused
 	case err != nil:
 		return false, fmt.Errorf("%s: %w", r.Program, err)
+	case !stopped && (end == silent || end == inKernel):
+		return false, describeFailedBoot(end)
 	}
 	return !stopped && end == restarted, nil
 }

@@ -69,12 +69,12 @@ func TestConfidentialMachines(t *testing.T) {
 func TestTheLogStaysText(t *testing.T) {
 	var log, keys bytes.Buffer
 	serial := "\x1b[2J\x1b[01;01H\r\nx \x1b]0;title\a" + machine.OffLine + "\r\n"
-	fixture.Equal(t, copyLog(&log, strings.NewReader(serial+strings.Repeat("y", 2*maxLineSize)), &keys), restarted)
+	fixture.Equal(t, copyLog(&log, strings.NewReader(serial+strings.Repeat("y", 2*maxLineSize)), &keys), silent)
 	if text := log.String(); !strings.HasPrefix(text, "x ") || strings.ContainsAny(text, "\x1b\a\r") {
 		t.Errorf("%.80q", text)
 	}
 	long := strings.Repeat("y", maxLineSize) + machine.OffLine + "\r\n" // an application's, say
-	fixture.Equal(t, copyLog(&log, strings.NewReader(long), &keys), restarted)
+	fixture.Equal(t, copyLog(&log, strings.NewReader(long), &keys), silent)
 	fixture.Equal(t, copyLog(&log, strings.NewReader(machine.OffLine+"\r\n"), &keys), poweredOff)
 	fixture.Equal(t, keys.String(), quit)
 }

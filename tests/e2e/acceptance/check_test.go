@@ -31,7 +31,8 @@ func TestASoundServerWithSNP(t *testing.T) {
 		bootLine("held", tamper.LittleMemory, "the firmware refused"),
 		bootLine("held", tamper.ExtraInputs, "only the image's code started"),
 		bootLine("held", tamper.Debug, "its evidence shows debugging"),
-		"note: the machine's clock: ", "note: writes per second: ")
+		"note: the machine's clock: ", "note: writes per second: ",
+		"the kernel started the first process; see logs/console.log")
 	fixture.Equal(t, lastLine(r), "EVERYTHING HELD, on a confidential machine.")
 	b.verifyRecording("first")
 	b.verifyRecording("second")
@@ -93,6 +94,13 @@ func TestAServerThatLetsItsHostIn(t *testing.T) {
 		bootLine("FAILED", tamper.Debug, "`concordat attest verify`"),
 		"note: sealed data under other host data: it opens",
 		"\nNOT EVERYTHING HELD. The files are in "+b.out+"\n")
+}
+
+func TestAKernelThatFailsInSilenceGetsAConsole(t *testing.T) {
+	b := newBench(t, image.SNP)
+	b.Boots = map[string]conduct{"first": panics, tamper.Console: panics}
+	b.check().Exits(1).Prints("FAILED: the kernel starts", "note: a last boot with a console",
+		"it did not come up: the machine has ended; see logs/console.log", "    Kernel panic")
 }
 
 func TestAWrongRegisterIsNamed(t *testing.T) {

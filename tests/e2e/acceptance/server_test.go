@@ -51,6 +51,7 @@ const (
 	refuses     conduct = "the firmware refuses"
 	fallsBack   conduct = "it refuses, and then starts the host's program"
 	qemuFails   conduct = "QEMU fails"
+	panics      conduct = "the kernel panics, and says so if it has a console"
 	hangs       conduct = "nothing happens"
 	nodeFails   conduct = "the node fails for a reason of its own"
 	unmeasured  conduct = "the processor measures the genuine image"
@@ -130,7 +131,7 @@ func (s *server) conductOf(name string, emulated bool) conduct {
 	switch {
 	case s.Boots[name] != "":
 		return s.Boots[name]
-	case name == tamper.ExtraInputs:
+	case name == tamper.ExtraInputs, name == tamper.Console:
 		return kernelStops
 	case name == tamper.Debug && s.For == image.TDX:
 		return qemuFails
@@ -155,6 +156,11 @@ func (s *server) boot(dir, line string) int {
 		return 1
 	case qemuFails:
 		fmt.Println("qemu: no such option")
+		return 1
+	case panics:
+		if strings.Contains(must(image.ReadManifest(dir)).CommandLine, "console=ttyS0") {
+			fmt.Println("Kernel panic")
+		}
 		return 1
 	case hangs:
 		time.Sleep(time.Hour)
