@@ -134,7 +134,10 @@ func TestWarningsWhenFewerCanReadOrDecideMore(t *testing.T) {
 			object{"cpuid": "00a10f11", "tcb_version": "541700000000000a"}),
 			"WeakPlatform", "AMD-SB-3020"},
 		"a new processor at the floor": {actionJSON("set_snp_minimum_tcb_version_hex",
-			object{"cpuid": "00a10f11", "tcb_version": "561b000000000000"}), "", ""},
+			object{"cpuid": "00a10f11", "tcb_version": "561b000000000000"}),
+			"WeakPlatform", "fixes of AMD-SB-3059, AMD-SB-3061,"},
+		"a new processor with all fixes": {actionJSON("set_snp_minimum_tcb_version_hex",
+			object{"cpuid": "00a10f11", "tcb_version": "5b1e000000000000"}), "", ""},
 		"vulnerable processors": {actionJSON("set_intel_tcb_status",
 			object{"status": "OutOfDate", "advisories": []string{"INTEL-SA-00615"}}),
 			"WeakPlatform", "OutOfDate"},
@@ -374,4 +377,20 @@ func TestWarningWhenAnOlderAppIsDeployedAgain(t *testing.T) {
 	w.put(func(tx *kv.Tx) { tx.Map(tables.InterpreterFlush).Delete([]byte("raw_query")) })
 	fixture.Equal(t, warns(app), true)
 	fixture.Equal(t, warns(strings.Replace(app, `"mode"`, `"decode_query":true,"mode"`, 1)), false)
+}
+
+func TestAPreviewWarnsOfANodeOnOldFirmware(t *testing.T) {
+	w, id := openThree(t, 2), strings.Repeat("5", 64)
+	report, floor := make([]byte, 0x4a0), []byte{6: 0x1b, 7: 0x56}
+	copy(report[0x180:], append(floor, 0x19, 0x11, 1)) // a Genoa
+	copy(report[0x1f0:], floor)
+	w.put(func(tx *kv.Tx) {
+		fixture.Check(t, tables.Nodes.Put(tx, id, tables.NodeInfo{
+			Status: tables.NodePending, QuoteInfo: tables.QuoteInfo{Format: tables.QuoteSNP, Quote: report},
+		}))
+	})
+	r := w.previewText(proposalJSON(actionJSON("transition_node_to_trusted",
+		object{"node_id": id, "valid_from": "2026-01-01"})), preview.Nodes{})
+	fixture.Equal(t, r.Applies, true)
+	checkWarnings(t, r.Warnings, preview.WeakPlatform, "lacks the fixes of AMD-SB-3059, AMD-SB-3061.")
 }

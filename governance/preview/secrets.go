@@ -127,9 +127,16 @@ func (c *stateComparison) checkPlatforms() {
 	}
 	for _, id := range c.writtenKeys(tables.NodesInfo) {
 		old, now := decodeBoth[tables.NodeInfo](c, tables.NodesInfo, id)
-		if now.Status == tables.NodeTrusted && old.Status != tables.NodeTrusted &&
-			now.QuoteInfo.Format == tables.QuoteVirtual && c.hasHardware() {
+		if now.Status != tables.NodeTrusted || old.Status == tables.NodeTrusted {
+			continue
+		}
+		q := &now.QuoteInfo
+		if q.Format == tables.QuoteVirtual && c.hasHardware() {
 			c.warn(WeakPlatform, "Node %s runs %s", action.NameWithID("", id), unprotected)
+		}
+		if unfixed := snpfloor.UnfixedInQuote(q.Format, q.Quote); len(unfixed) > 0 {
+			c.warn(WeakPlatform, "Node %s runs on AMD SEV-SNP firmware that lacks the fixes of %s.",
+				action.NameWithID("", id), strings.Join(unfixed, ", "))
 		}
 	}
 	c.checkFirmwareOnly()
@@ -147,16 +154,16 @@ func (c *stateComparison) checkPlatforms() {
 	}
 }
 
-// checkFirmware warns of a minimum that falls, and of a new one that lacks AMD's fixes.
+// checkFirmware warns of a minimum that falls, and of any other that lacks AMD's fixes.
 func (c *stateComparison) checkFirmware(cpuid string) {
 	old, now := decodeBoth[tables.TCBVersion](c, tables.NodesSNPTCB, cpuid)
-	unfixed := snpfloor.Unfixed(cpuid, now)
+	unfixed := snpfloor.AllUnfixed(cpuid, now)
 	switch {
 	case isFirmwareLowered(old, now):
 		c.warn(WeakPlatform,
 			"Nodes could join with older AMD SEV-SNP firmware than today, on processors %s.",
 			action.FormatName(cpuid))
-	case old == tables.TCBVersion{} && len(unfixed) > 0:
+	case len(unfixed) > 0:
 		c.warn(WeakPlatform,
 			"Nodes could join with AMD SEV-SNP firmware that lacks the fixes of %s, on processors %s.",
 			strings.Join(unfixed, ", "), action.FormatName(cpuid))

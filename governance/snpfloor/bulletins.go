@@ -38,9 +38,11 @@ func Builtin() Floor {
 	return floor
 }
 
-// Unfixed returns the bulletins whose fixes a version lacks. It has none for an unknown processor.
+func isBelow(have *uint64, want uint64) bool { return have != nil && *have < want }
+
+// Unfixed returns the floor's bulletins whose fixes a version lacks. It has none for an unknown
+// processor.
 func Unfixed(cpuid string, v tables.TCBVersion) (names []string) {
-	isBelow := func(have *uint64, want uint64) bool { return have != nil && *have < want }
 	for i, f := range fixes[cpuid] {
 		if isBelow(v.SNP, f.snp) || isBelow(v.Microcode, f.microcode) {
 			names = append(names, bulletins[i])

@@ -67,6 +67,7 @@ type Facts struct {
 	Unvoted     []string           // open proposals without the member's ballot
 
 	Upgrade       Upgrade
+	Quotes        []Quote // only on SEV-SNP
 	Seating       Seating
 	Organisations organisation.List
 	Consortium    Consortium
@@ -441,6 +442,9 @@ func (f *Facts) fetchDetails(ctx context.Context, c *client.Client) (err error) 
 	f.fetchRuleOperators(ctx, c)
 	f.fetchConsortium(ctx, c)
 	f.fetchUpgrade(ctx, c)
+	if err := f.fetchQuotes(ctx, c); err != nil {
+		return err
+	}
 	if err := f.fetchSurveys(ctx, c); err != nil {
 		return err
 	}

@@ -63,6 +63,8 @@ type Summary struct {
 	// Jobs is set while jobs fail or are late, and Time while a clock disagrees with the ledger.
 	Jobs string `json:"jobs,omitempty"`
 	Time string `json:"time,omitempty"`
+	// Firmware is set while a node's host lacks a fix that AMD has published.
+	Firmware string `json:"firmware,omitempty"`
 
 	// Members is set while a change of the members has yet to be seen, and SetAside while a node
 	// has signed entries that a recovery left out.
@@ -131,6 +133,7 @@ func Summarize(f *Facts, now time.Time) *Summary {
 	s.listDuties(f)
 	s.listTasks(f)
 	s.noteWarnings(f, describeExpiringUsers(f, now) != "")
+	s.judgeFirmware(f)
 	s.nameOwners(f)
 	if s.Well = s.Severity == None; s.Well {
 		s.Service += ", and all is well"

@@ -29,6 +29,7 @@ type Upgrade struct {
 	listed string
 	// hasSeveralCodes is all that tells of an upgrade under a release without this endpoint.
 	hasSeveralCodes bool
+	listsSNP        bool
 }
 
 // SeatProgram compares the program of a node or vacant seat with the features in use.
@@ -58,6 +59,7 @@ func (f *Facts) fetchUpgrade(ctx context.Context, c *client.Client) {
 			p.Virtual.HostData, slices.Sorted(maps.Keys(p.SNP.HostData)), p.SNP.Measurements,
 			p.SGX.Measurements,
 		}
+		u.listsSNP = len(p.SNP.HostData)+len(p.SNP.Measurements) > 0
 		u.listed = shortIDs(slices.Concat(lists...))
 		u.hasSeveralCodes = u.Upgrade == nil &&
 			slices.ContainsFunc(lists, func(list []string) bool { return len(list) > 1 })

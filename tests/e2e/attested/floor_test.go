@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -75,6 +76,9 @@ func TestUnequalServersJoin(t *testing.T) {
 		useFirmware(t, attestation, firmware)
 		w.Join()
 	}
+	_, status := service.Run(t, "status", "--url", w.Leader().URL, "--service-cert",
+		fixture.Save(t, "service.pem", w.Cert()))
+	fixture.Equal(t, strings.Count(status, "lacks the fixes of AMD-SB-3059"), 3, status)
 	const flaw = "its firmware has a flaw: AMD-SB-3019"
 	copyDir := filepath.Join(t.TempDir(), "copy")
 	fixture.Equal(t, w.followerAlerts(t, copyDir, flaw), false)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"concordat/governance/snpfloor"
 	"concordat/node/attest"
 	"concordat/node/attest/azure"
 	"concordat/node/attest/dcap"
@@ -200,7 +201,9 @@ func newClaimsView(c *attest.Claims) *claimsView {
 		out.Expires = &c.Expires
 	}
 	if t := c.TCB; t != nil {
-		out.TCB = &tcbClaims{t.CPUID, t.Version, t.Launch, membership.FirmwareFlaws(c)}
+		version, _ := membership.TCBVersion(t) // an unknown processor has no bulletins
+		flaws := append(membership.FirmwareFlaws(c), snpfloor.UnfixedLater(t.CPUID, version)...)
+		out.TCB = &tcbClaims{t.CPUID, t.Version, t.Launch, flaws}
 	}
 	if e := c.Enclave; e != nil {
 		out.Enclave = &enclaveClaims{e.Signer, e.ProductID, e.SVN}

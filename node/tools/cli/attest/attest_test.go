@@ -47,6 +47,7 @@ func TestRecordedEvidence(t *testing.T) {
 		says             string
 	}{
 		{"snp", "snp/milan.bin", []string{"snp/milan.pem"}, nil, "", "AMD-SB-3020"},
+		{"snp", "snp/milan.bin", []string{"snp/milan.pem"}, nil, "", "AMD-SB-3059"},
 		{"snp", "snp/milan.bin", []string{"snp/milan.pem"}, nil, "", "5feee30d6d7e1a29"},
 		{"snp", "snp/npm.bin", []string{"snp/npm.uvm.cose", "snp/npm.pem"}, nil, "", "ContainerPlat-AMD-UVM"},
 		{"snp", "snp/npm.bin", []string{"snp/npm.endorsements.bin"}, nil, "", "db18000000000004"},

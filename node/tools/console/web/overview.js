@@ -102,6 +102,7 @@ function About({ service, summary }) {
     storage && ["Storage", html`<${Sentence} text=${storage} />`],
     time && ["Time", html`<${Sentence} text=${time} />`],
     jobs && ["Jobs", html`<${Sentence} text=${jobs} />`],
+    summary.firmware && ["Firmware", html`<${Sentence} text=${summary.firmware} />`],
   ];
   return html`<section>
     <h2>Service</h2>
