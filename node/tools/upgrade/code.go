@@ -103,8 +103,7 @@ type RequestError string
 
 func (e RequestError) Error() string { return string(e) }
 
-// targetProgram returns the program that a request names. Without any it is that of the upgrade in
-// force, or on the virtual platform this one.
+// targetProgram returns the program that a request names. If it names none, see impliedProgram.
 func (s *State) targetProgram(r *Request) (program, error) {
 	c := program{Code: Code{strings.ToLower(r.Measurement), strings.ToLower(r.HostData)}}
 	on, isVoted := s.platform(), s.voted != nil && s.voted.Format == s.format
@@ -123,10 +122,10 @@ func (s *State) targetProgram(r *Request) (program, error) {
 		return c, RequestError("the new code is named by 64 or 96 hex digits: copy all that `concordat attest check` prints")
 	case c.Code != Code{}:
 		return c, nil
-	case r.Program == "" && isVoted:
-		return s.programDuringUpgrade(r)
+	case r.Program == "":
+		return s.impliedProgram(r, isVoted)
 	case s.format != tables.QuoteVirtual:
-		return c, RequestError("the nodes run on the platform " + on.name + ", where a file does not tell what members must trust: name --measurement or --host-data, as `concordat attest check` prints them")
+		return c, s.askForCode()
 	}
 	return measureProgram(r.Program)
 }
@@ -137,21 +136,6 @@ func (s *State) runningProgram() (program, error) {
 		return program{}, RequestError("members have voted for no upgrade, and the nodes run different code: name the one to keep, with --trial-days 0")
 	}
 	return program{Code: s.trusted[0].code}, nil
-}
-
-// programDuringUpgrade returns the voted code. But once all seats run that, a program that members
-// do not list stands for the next upgrade, such as a fix that comes out during the trial.
-func (s *State) programDuringUpgrade(r *Request) (program, error) {
-	voted := program{Code: s.votedCode()}
-	isLeft := func(n *node) bool { return !voted.matches(n.code) }
-	if r.EndTrial || s.format != tables.QuoteVirtual || slices.ContainsFunc(s.trusted, isLeft) {
-		return voted, nil
-	}
-	own, err := measureProgram("")
-	if err != nil || !slices.Contains(s.policy.Virtual.HostData, own.HostData) {
-		return own, err
-	}
-	return voted, nil
 }
 
 // isDigest accepts "", and SHA-256 and SHA-384 in hex.

@@ -6,9 +6,11 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
+	"debug/buildinfo"
 	"fmt"
 	"io"
 	"os"
+	"runtime/debug"
 	"slices"
 	"strings"
 
@@ -23,6 +25,8 @@ type program struct {
 	Code
 	// support has no version if it is not known before a node runs the program.
 	support features.Support
+	// note tells members how the code was chosen, or what speaks against it.
+	note string
 }
 
 // releaseMarks has, newest first, a text that each release was the first to have in its program. A
@@ -67,13 +71,25 @@ func measureProgram(path string) (p program, err error) {
 		return p, err
 	}
 	defer func() { _ = file.Close() }() // only read
+	if info, err := buildinfo.Read(file); err == nil && isForEGo(info) {
+		return p, RequestError(path + " is an enclave, whose code is not the digest of its file: name --host-data with the host_data in its build.json")
+	}
 	hash, found := sha256.New(), &releaseFinder{newest: len(releaseMarks)}
 	_, err = io.Copy(io.MultiWriter(hash, found), file)
 	p.HostData = fmt.Sprintf("%x", hash.Sum(nil))
 	if found.newest > 0 && found.newest < len(releaseMarks) {
 		p.support = features.OfRelease(releaseMarks[found.newest].release)
 	}
+	if found.newest == len(releaseMarks) {
+		p.note = "WARNING: that file does not look like a node's program. No node has the digest of a script, a package or an image: name the program in it."
+	}
 	return p, err
+}
+
+func isForEGo(info *debug.BuildInfo) bool {
+	return slices.ContainsFunc(info.Settings, func(s debug.BuildSetting) bool {
+		return s.Key == "-tags" && slices.Contains(strings.Split(s.Value, ","), "ego")
+	})
 }
 
 // UnsupportedError says that the new program lacks features that the service uses.

@@ -36,6 +36,8 @@ type Request struct {
 	TrialDays *int
 	// EndTrial asks for nothing but the drop of the old code.
 	EndTrial bool
+	// PlanOnly asks how things stand, and for no proposal.
+	PlanOnly bool
 	// Folder is the organisation's. Its invitation has the cards for missing records. It may be "".
 	Folder string
 }
@@ -46,6 +48,7 @@ type State struct {
 	Code Code
 
 	support   features.Support // of Code; without a version if that is not known
+	codeNote  string           // see program.note
 	features  []string         // in use; nil if no node tells
 	trialDays *int             // requested
 	endTrial  bool
@@ -121,7 +124,7 @@ func Fetch(ctx context.Context, c *client.Client, r *Request) (s *State, err err
 	if err != nil {
 		return nil, err
 	}
-	s.Code, s.support = target.Code, target.support
+	s.Code, s.support, s.codeNote = target.Code, target.support, target.note
 	return s, s.checkFeatures()
 }
 

@@ -88,10 +88,11 @@ type upgradePlanner struct {
 
 func planCommand(base *cmdutil.App) *cobra.Command {
 	p := upgradePlanner{App: base}
+	p.code.request.PlanOnly = true
 	c := &cobra.Command{
 		Use:   "plan [PROGRAM]",
 		Short: "Say what members and operators do for an upgrade, and what is done",
-		Long: "Looks at a running service and at the new program: the one named, that of the upgrade under way, or this one. It prints\n" +
+		Long: "Looks at a running service and at the new program: the one named, that of the last upgrade, or this one if it is newer. It prints\n" +
 			"in order what members vote and what operators do, so that the service never stops. With a member's key the service\n" +
 			"previews the next vote; exit code 4 means that it would fail, or that the program lacks a feature in use.\n" +
 			"After the last restart it shows until when the old code stays listed. It changes nothing: run it again after each step.",

@@ -1,0 +1,81 @@
+// implied.go chooses the code for a request that names none. Virtual nodes may run this program,
+// but also concordat-node, an enclave in simulation or an emulated machine.
+
+package upgrade
+
+import (
+	"fmt"
+	"slices"
+
+	"concordat/governance/tables"
+	"concordat/node/run"
+	"concordat/node/tools/nodeline"
+)
+
+const (
+	ownProgramNote  = "No code was named, so the new code is the file of this very program. If the nodes run another one, such as concordat-node or an enclave, name its new version or its --host-data."
+	nextUpgradeNote = "All seats run the code that members chose last. For a further upgrade, name the new program, or its --measurement or --host-data."
+)
+
+// impliedProgram returns the code of the upgrade in force or of the last one, or else this program.
+func (s *State) impliedProgram(r *Request, isVoted bool) (program, error) {
+	mayBeOwn := s.format == tables.QuoteVirtual &&
+		(r.Folder == "" || !nodeline.Folder(r.Folder).RunsOtherProgram())
+	var own program
+	if mayBeOwn {
+		var err error
+		if own, err = measureProgram(""); err != nil {
+			return own, err
+		}
+	}
+	isListed := mayBeOwn && slices.Contains(s.policy.Virtual.HostData, own.HostData)
+	// A program of the nodes' own version is no upgrade, unless a member proposes it as one.
+	wantsNext := s.hasOlderNode() || !r.PlanOnly && (!isVoted || r.TrialDays == nil)
+	isLeft := func(n *node) bool { return !s.votedCode().matches(n.code) }
+	switch {
+	case isVoted && (r.EndTrial || isListed || slices.ContainsFunc(s.trusted, isLeft)):
+		return program{Code: s.votedCode()}, nil
+	case isListed:
+		return own, nil
+	case mayBeOwn && wantsNext: // during a trial, this is a fix that has come out
+		own.note = ownProgramNote
+		return own, nil
+	case isVoted:
+		return program{Code: s.votedCode(), note: nextUpgradeNote}, nil
+	case !wantsNext && s.runsOnlyListedCode():
+		return program{Code: s.trusted[0].code, note: nextUpgradeNote}, nil
+	}
+	return program{}, s.askForCode()
+}
+
+func (s *State) askForCode() error {
+	if s.format == tables.QuoteVirtual {
+		return RequestError("the nodes run another program than this one: name the file of its new version, or for an enclave or a machine image --host-data")
+	}
+	return RequestError("the nodes run on the platform " + s.platform().name + ", where a file does not tell what members must trust: name --measurement or --host-data, as `concordat attest check` prints them")
+}
+
+// runsOnlyListedCode reports whether all nodes run one code, and no other may join.
+func (s *State) runsOnlyListedCode() bool {
+	if len(s.trusted) == 0 || s.isMixed() {
+		return false
+	}
+	settled := *s
+	settled.Code = s.trusted[0].code
+	return len(settled.listCode())+len(settled.unlistOtherCode()) == 0
+}
+
+// hasOlderNode reports whether a node is of an earlier release than this program. Those up to 0.4.0
+// tell no version.
+func (s *State) hasOlderNode() bool {
+	return slices.ContainsFunc(s.trusted, func(n *node) bool {
+		return slices.Compare(parseRelease(n.program.Version), parseRelease(run.Version)) < 0
+	})
+}
+
+// parseRelease returns the three numbers of a version, with zeros for those that it lacks.
+func parseRelease(version string) []int {
+	numbers := make([]int, 3)
+	_, _ = fmt.Sscanf(version, "%d.%d.%d", &numbers[0], &numbers[1], &numbers[2])
+	return numbers
+}

@@ -1,0 +1,60 @@
+package upgrade
+
+import (
+	"strings"
+	"testing"
+
+	"concordat/governance/tables"
+	"concordat/node/run"
+	"concordat/node/tools/nodeline"
+	"concordat/tests/fixture"
+)
+
+func TestTheToolIsNotTakenForTheNodesCode(t *testing.T) {
+	own, enclave := fixture.Must(measureProgram(""))(t).Code, Code{Measurement: oldCode.HostData}
+	other := t.TempDir()
+	fixture.Check(t, nodeline.Folder(other).Store(t.TempDir(), nodeline.Line{"concordat-node"}))
+	settled := func(*State) {}
+	onSGX := func(s *State) {
+		s.format, s.policy.SGX.Measurements = tables.QuoteSGX, []string{enclave.Measurement}
+		for _, n := range s.trusted {
+			n.code = enclave
+		}
+	}
+	plan := Request{PlanOnly: true}
+	for name, c := range map[string]struct {
+		change  func(*State)
+		version string // of the nodes
+		request Request
+		want    Code // zero if the request must name it
+	}{
+		"after the drop":         {settled, run.Version, plan, oldCode},
+		"the same on hardware":   {onSGX, run.Version, plan, enclave},
+		"during the trial":       {onTrial, run.Version, plan, newCode},
+		"an older tool":          {settled, "10.0.0", plan, oldCode},
+		"a newer tool":           {settled, "0.4.0", plan, own},
+		"two listed codes":       {listed, run.Version, plan, Code{}},
+		"a longer trial":         {onTrial, run.Version, Request{TrialDays: new(9)}, newCode},
+		"a proposal":             {settled, run.Version, Request{}, own},
+		"one on hardware":        {onSGX, run.Version, Request{}, Code{}},
+		"one for concordat-node": {settled, "", Request{Folder: other}, Code{}},
+		"the same in a trial":    {onTrial, "", Request{Folder: other}, newCode},
+	} {
+		s := newState()
+		c.change(s)
+		for _, n := range s.trusted {
+			n.program.Version = c.version
+		}
+		got, err := s.targetProgram(&c.request)
+		fixture.Equal(t, got.Code, c.want, name)
+		fixture.Equal(t, err != nil, c.want == Code{}, name)
+		fixture.Equal(t, got.note == ownProgramNote, c.want == own, name)
+	}
+}
+
+func TestAFileThatIsNoNodeGetsAWarning(t *testing.T) {
+	for content, warns := range map[string]bool{"#!/bin/sh": true, tables.NodesInfo: false} {
+		p := fixture.Must(measureProgram(fixture.Save(t, "program", content)))(t)
+		fixture.Equal(t, strings.HasPrefix(p.note, "WARNING"), warns, content)
+	}
+}
