@@ -90,8 +90,8 @@ func InLedger(tx *kv.Tx, operator string) (list []Interface) {
 	return list
 }
 
-// localAddress returns where a program beside the node connects to it.
-func (i Interface) localAddress() string {
+// LocalAddress returns where a program beside the node connects to it.
+func (i Interface) LocalAddress() string {
 	host, port, _ := net.SplitHostPort(i.Bind) // a malformed address fails when it is dialled
 	switch {
 	case !config.IsWildcardAddress(i.Bind):
@@ -128,7 +128,7 @@ func (d *dialer) dial(ctx context.Context, address string) net.Conn {
 	if at < 0 {
 		return nil
 	}
-	local := list[at].localAddress()
+	local := list[at].LocalAddress()
 	if when, ok := d.silentAt.Load(local); local == address ||
 		ok && time.Since(when.(time.Time)) < silentBackoff {
 		return nil

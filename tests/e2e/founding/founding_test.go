@@ -264,16 +264,16 @@ func TestTheFounderIsToldThePlatformsCommand(t *testing.T) {
 	const process = "concordat up"
 	for flags, want := range map[string]string{
 		"":                                      process,
-		"--host-data " + short:                  "OE_SIMULATION=1 ego run concordat-enclave --config node/config.json",
-		"--platform SGX --measurement " + short: "ego run concordat-enclave --config node/config.json",
-		"--platform SNP --measurement " + long:  "concordat image run dist/machine/snp data.img",
-		"--platform TDX --measurement " + long:  "concordat image run dist/machine/tdx data.img",
+		"--host-data " + short:                  "concordat up -- PROGRAM node --config node/config.json",
+		"--platform SGX --measurement " + short: "concordat up  # with concordat-enclave",
+		"--platform SNP --measurement " + long:  "concordat up -- concordat image run dist/machine/snp data.img",
+		"--platform TDX --measurement " + long:  "concordat up -- concordat image run dist/machine/tdx data.img",
 
 		"--platform AzureSNP --host-data " + short: "concordat image disk data.vhd --for azure",
 	} {
 		alice := initMembers(t, "alice")[0]
 		result := alice.Run(foundLine(alice) + " " + flags).Exits(0)
-		result.Prints("\n  " + want)
-		fixture.Equal(t, strings.Contains(result.Out, process), want == process, flags)
+		result.Prints("\n  "+want, "\n  "+process)
+		fixture.Equal(t, strings.Contains(result.Out, "concordat follow"), false, flags)
 	}
 }

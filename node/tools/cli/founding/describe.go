@@ -34,7 +34,7 @@ func nodeCommands(code *founding.Code) string {
 	case platform.SNP, platform.TDX:
 		lines = []string{
 			diskCommand + "  # only once",
-			"concordat image run dist/machine/" + strings.ToLower(string(code.Platform)) +
+			"concordat image run " + imageFolder(code) +
 				" data.img  # with the folder that `make machine-image` built",
 		}
 	case platform.AzureSNP:
@@ -50,7 +50,6 @@ func nodeCommands(code *founding.Code) string {
 				"OE_SIMULATION=1 " + enclaveCommand,
 				"concordat image run IMAGE data.img  # after `" + diskCommand + "`, only once",
 				"PROGRAM node" + configFlag,
-				"# and then:",
 			}
 		}
 	}
@@ -59,11 +58,35 @@ func nodeCommands(code *founding.Code) string {
 
 // bootCommands returns the lines that start node and follower.
 func bootCommands(code *founding.Code) string {
-	node := nodeCommands(code)
-	if node == processCommand {
-		return "concordat up"
+	const up = "concordat up"
+	lines := []string{up}
+	switch {
+	case code.Platform == platform.SGX:
+		lines = []string{up + "  # with concordat-enclave, which `make enclave` built, in this folder"}
+	case code.Platform == platform.SNP || code.Platform == platform.TDX:
+		lines = []string{
+			diskCommand + "  # only once",
+			up + " -- concordat image run " + imageFolder(code) +
+				" data.img  # the first time, with the folder that `make machine-image` built",
+			up + "  # from then on",
+		}
+	case code.Platform == platform.AzureSNP:
+		lines = []string{nodeCommands(code), up + "  # Azure runs the node, and this the follower"}
+	case isOtherProgram(code):
+		lines = []string{
+			"# the first time, the one of these whose program has the host data above:",
+			up + "  # with concordat-enclave in this folder, in EGo's simulation",
+			up + " -- concordat image run IMAGE data.img  # after `" + diskCommand + "`",
+			up + " -- PROGRAM node" + configFlag,
+			"# from then on:",
+			up,
+		}
 	}
-	return node + "\n  concordat follow  # in a terminal of its own"
+	return strings.Join(lines, "\n  ")
+}
+
+func imageFolder(code *founding.Code) string {
+	return "dist/machine/" + strings.ToLower(string(code.Platform))
 }
 
 // isOtherProgram reports whether virtual nodes run another program than this one.

@@ -21,6 +21,7 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/founding"
 	"concordat/node/tools/cli/up"
+	"concordat/node/tools/nodeline"
 	"concordat/node/tools/recoveryplan"
 )
 
@@ -161,10 +162,12 @@ func (s *start) checkNode(ctx context.Context) error {
 	if url := s.folder.FindOpenNode(ctx); url != "" {
 		return cmdutil.Refused(fmt.Errorf("the service still answers at %s: join it with `concordat up`, or have that node stopped first", url))
 	}
+	here := nodeline.Folder(".")
+	hasLine := len(s.nodeLine) > 0 || here.Has(nodeline.File) || here.Has(nodeline.Enclave)
 	switch code := s.folder.Code; {
 	case s.folder.At == nil:
 		return cmdutil.Usagef("the ledger has no node of your operator: say where others reach yours with --address HOST:PORT")
-	case len(s.nodeLine) == 0 && s.folder.RunsOtherProgram():
+	case !hasLine && s.folder.RunsOtherProgram():
 		return cmdutil.Refused(fmt.Errorf("the backup does not list this program: name the one with the host data %s, by adding -- PROGRAM --config node/config.json", code.HostData))
 	}
 	return nil

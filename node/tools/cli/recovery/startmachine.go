@@ -32,7 +32,7 @@ func (s *start) prepareMachine(ctx context.Context, known recoveryplan.Options) 
 	}
 	return s.Print(map[string]string{"folder": dir}, func(w io.Writer) {
 		fmt.Fprintf(w, "wrote %s: run `concordat image disk` there, and boot that disk once\n"+
-			"when the other nodes are back, replace it with a disk from this folder, and run `concordat follow`\n", dir)
+			"when the other nodes are back, replace it with a disk from this folder, and run `concordat up`\n", dir)
 		s.writeNext(w)
 	})
 }

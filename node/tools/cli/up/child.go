@@ -7,31 +7,37 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"runtime"
 	"sync"
-	"syscall"
 	"time"
 
 	"concordat/ledger/base/retry"
 	"concordat/node/run"
-	"concordat/node/tools/nodeproc"
 )
 
 const (
 	minRestartDelay = time.Second
 	maxRestartDelay = 30 * time.Second
-	// settleDelay is how long a process must have run to count as started.
-	settleDelay = 10 * time.Second
-	// stopTimeout is how long a process may take to stop before it is killed.
-	stopTimeout = 30 * time.Second
 )
+
+// timing has the limits of time for a process. Tests have other ones.
+type timing struct {
+	// loadTimeout is when a node counts as loaded that has shown no sign of it.
+	loadTimeout time.Duration
+	// settleDelay is how long a loaded process must have run to count as started.
+	settleDelay time.Duration
+	// stopTimeout is how long a process may take to stop before it is killed.
+	stopTimeout time.Duration
+}
+
+var defaultTiming = timing{10 * time.Minute, 10 * time.Second, 30 * time.Second}
 
 // child is the node or the follower.
 type child struct {
+	timing
 	name string
-	// command returns the command for one start, made with exec.CommandContext.
-	command func(context.Context) (*exec.Cmd, error)
+	// run runs the process once, until it ends or the context does. It fails if it cannot start it.
+	run func(context.Context) (exit, error)
 	// prepare, unless nil, runs before each start. It may return a function to run beside the
 	// process, which reports whether that must be stopped and started again.
 	prepare func(context.Context) (watch func(context.Context) (restart bool))
@@ -40,18 +46,26 @@ type child struct {
 	say       func(format string, args ...any)
 }
 
+// exit is how one run of a process ended.
+type exit struct {
+	state *os.ProcessState
+	// uptime counts from when the process had loaded, and is zero if it never did.
+	uptime time.Duration
+	// wasKilled: it did not stop in time. survives: even the kill has not ended it.
+	wasKilled, survives bool
+}
+
 // supervise runs the process, and again whenever it ends, until the context ends.
 func (c *child) supervise(ctx context.Context) error {
 	backoff := retry.Backoff{Min: minRestartDelay, Max: maxRestartDelay}
 	for isFirst := true; ; isFirst = false {
-		began := time.Now()
-		err := c.runWatched(ctx)
+		uptime, err := c.runWatched(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return err
 		case err == nil: // it was stopped for a restart
 			continue
-		case time.Since(began) >= settleDelay:
+		case uptime >= c.settleDelay:
 			backoff.Reset()
 		case isFirst && c.mustStart && !errors.Is(err, errEnded):
 			return err
@@ -65,7 +79,7 @@ func (c *child) supervise(ctx context.Context) error {
 }
 
 // runWatched is runOnce with the child's preparation.
-func (c *child) runWatched(ctx context.Context) error {
+func (c *child) runWatched(ctx context.Context) (uptime time.Duration, err error) {
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
 	ctx, stop := context.WithCancel(ctx)
@@ -87,29 +101,24 @@ func (c *child) runWatched(ctx context.Context) error {
 var errEnded = errors.New("has ended")
 
 // runOnce returns nil only if the context has ended, and the process did not have to be killed.
-func (c *child) runOnce(ctx context.Context) error {
+func (c *child) runOnce(ctx context.Context) (uptime time.Duration, err error) {
 	// The system kills a child when the thread that started it ends.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	cmd, err := c.command(ctx)
-	if err == nil {
-		nodeproc.SetKillWithParent(cmd)
-		cmd.WaitDelay = stopTimeout
-		err = cmd.Start()
-	}
+	e, err := c.run(ctx)
 	if err != nil && ctx.Err() != nil {
-		return nil
+		return 0, nil
 	} else if err != nil {
-		return fmt.Errorf("the %s cannot start: %w", c.name, err)
+		return 0, fmt.Errorf("the %s cannot start: %w", c.name, err)
 	}
-	c.say("the %s runs as process %d", c.name, cmd.Process.Pid)
-	_ = cmd.Wait() // the state tells more
-	return c.describeEnd(cmd.ProcessState, ctx.Err() != nil)
+	return e.uptime, c.describeEnd(e, ctx.Err() != nil)
 }
 
-func (c *child) describeEnd(state *os.ProcessState, wasAsked bool) error {
-	switch code := state.ExitCode(); {
-	case wasAsked && wasKilled(state):
+func (c *child) describeEnd(e exit, wasAsked bool) error {
+	switch code := e.state.ExitCode(); {
+	case e.survives:
+		return fmt.Errorf("the %s still runs, out of this command's reach: end it yourself, and name a command that stays in the foreground", c.name)
+	case e.wasKilled:
 		return fmt.Errorf("the %s did not stop, and was killed", c.name)
 	case wasAsked:
 		return nil
@@ -117,10 +126,5 @@ func (c *child) describeEnd(state *os.ProcessState, wasAsked bool) error {
 		return &run.ExitError{Code: code, Err: fmt.Errorf(
 			"the %s failed with exit code %d: its last line says why", c.name, code)}
 	}
-	return fmt.Errorf("the %s %w (%v)", c.name, errEnded, state)
-}
-
-func wasKilled(state *os.ProcessState) bool {
-	status, ok := state.Sys().(syscall.WaitStatus)
-	return ok && status.Signaled() && status.Signal() == syscall.SIGKILL
+	return fmt.Errorf("the %s %w (%v)", c.name, errEnded, e.state)
 }

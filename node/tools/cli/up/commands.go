@@ -6,13 +6,15 @@ import (
 	"context"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
+	"time"
 
 	"concordat/node/attest/platform"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/founding"
+	"concordat/node/tools/nodeline"
 	"concordat/node/tools/nodeproc"
 )
 
@@ -36,21 +38,63 @@ func ownProgram() (string, error) {
 // thisProgram stands for ownProgram in a command line.
 const thisProgram = ""
 
-// dataDisk is the file that `init service` and `join` advise for `image disk`.
-const dataDisk = "data.img"
+// simulationVariable makes EGo run an enclave without SGX.
+const simulationVariable = "OE_SIMULATION"
+
+var enclaveLine = nodeline.Line{"ego", "run", nodeline.Enclave, "--config", founding.NodeConfigFile}
+
+func inSimulation(line nodeline.Line) nodeline.Line {
+	return slices.Concat(nodeline.Line{"env", simulationVariable + "=1"}, line)
+}
+
+// chooseNodeLine returns the command that the folder remembers, or else its platform's.
+func (s *Site) chooseNodeLine(on platform.Kind) (nodeline.Line, error) {
+	folder := nodeline.Folder(s.dir)
+	line, err := folder.Load(string(s.app.ProfileStore()))
+	if err != nil {
+		return nil, cmdutil.UsageError(err)
+	}
+	if line == nil {
+		return defaultNodeLine(on, folder)
+	}
+	s.say("the node's command is that of %s: %s", nodeline.File, line)
+	return line, nil
+}
 
 // defaultNodeLine returns the command that starts a node as the manual builds it.
-func defaultNodeLine(on platform.Kind) ([]string, error) {
-	switch on {
-	case platform.SGX:
-		return []string{"ego", "run", "concordat-enclave", "--config", founding.NodeConfigFile}, nil
-	case platform.SNP, platform.TDX:
+func defaultNodeLine(on platform.Kind, folder nodeline.Folder) (nodeline.Line, error) {
+	switch {
+	case on == platform.SGX:
+		return enclaveLine, nil
+	case on == platform.SNP || on == platform.TDX:
 		image := "dist/machine/" + strings.ToLower(string(on))
-		return []string{thisProgram, "image", "run", image, dataDisk}, nil
-	case platform.AzureSNP:
-		return nil, cmdutil.Usagef("Azure runs this node: start only the follower here, with `concordat follow`")
+		return nodeline.Line{thisProgram, "image", "run", image, nodeline.DataDisk}, nil
+	case on == platform.AzureSNP:
+		return nil, nil // Azure runs it
+	case on == platform.Virtual && folder.Has(nodeline.Enclave):
+		return inSimulation(enclaveLine), nil
+	case on == platform.Virtual && folder.Has(nodeline.DataDisk):
+		return nil, cmdutil.Usagef("this folder's node is on %s: name its image once, with `concordat up -- concordat image run IMAGE %[1]s`", nodeline.DataDisk)
 	}
-	return []string{thisProgram, "node", "--config", founding.NodeConfigFile}, nil
+	return nodeline.Line{thisProgram, "node", "--config", founding.NodeConfigFile}, nil
+}
+
+// rememberLine stores a command that was given after --. It is called when a node has loaded, so
+// that a mistyped command does not replace one that works.
+func (s *Site) rememberLine() {
+	if !s.isLineNew {
+		return
+	}
+	s.isLineNew = false
+	line := s.nodeLine
+	if s.app.Env(simulationVariable) == "1" {
+		line = inSimulation(line)
+	}
+	if err := nodeline.Folder(s.dir).Store(string(s.app.ProfileStore()), line); err != nil {
+		s.say("the node's command is not remembered, so name it again next time: %v", err)
+		return
+	}
+	s.say("%s remembers the node's command: from now on `concordat up` is enough", nodeline.File)
 }
 
 // hiddenVariables would point a child at another member than the folder's, or at a service manager
@@ -72,39 +116,35 @@ func (s *Site) newCommand(ctx context.Context, line []string) (cmd *exec.Cmd, er
 	})
 	// A child gets the stream itself: it knows which of its lines to drop, and counts them.
 	cmd.Stdout, cmd.Stderr = cmdutil.Stream(s.app.Err), cmdutil.Stream(s.app.Err)
-	// A node may be configured to ignore its first SIGTERM.
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	nodeproc.SetKillWithParent(cmd)
 	return cmd, nil
 }
 
-// nodeCommand keeps the terminal's signals from the node, since they would kill an enclave.
-func (s *Site) nodeCommand(ctx context.Context, more []string) (*exec.Cmd, error) {
-	cmd, err := s.newCommand(ctx, slices.Concat(s.nodeLine, more))
-	if err != nil {
-		return nil, err
-	}
-	nodeproc.SetOwnGroup(cmd)
-	isEGo := func(word string) bool { return filepath.Base(word) == "ego" }
-	if slices.ContainsFunc(s.nodeLine, isEGo) {
-		cmd.Cancel = func() error { return s.stopEnclave(cmd.Process) }
-	}
-	return cmd, nil
-}
-
-// stopEnclave removes the PID file. An enclave without one is still being loaded, by a child of
-// the process.
-func (s *Site) stopEnclave(p *os.Process) error {
-	if os.Remove(s.pidFile) == nil {
-		return nil
-	}
-	return nodeproc.InterruptGroup(p)
-}
-
-// followerCommand leaves the terminal to the follower, which may ask for a passphrase.
-func (s *Site) followerCommand(ctx context.Context) (*exec.Cmd, error) {
+// runFollowerOnce is the follower's child.run. It leaves the terminal to the follower, which may
+// ask for a passphrase.
+func (s *Site) runFollowerOnce(ctx context.Context) (exit, error) {
 	cmd, err := s.newCommand(ctx, s.followerLine)
-	if in, ok := s.app.In.(*os.File); ok && err == nil {
+	if err != nil {
+		return exit{}, err
+	}
+	if in, ok := s.app.In.(*os.File); ok {
 		cmd.Stdin = in
 	}
-	return cmd, err
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	cmd.WaitDelay = s.stopTimeout
+	if err := cmd.Start(); err != nil {
+		return exit{}, err
+	}
+	began := time.Now()
+	s.say("the follower runs as process %d", cmd.Process.Pid)
+	_ = cmd.Wait() // the state tells more
+	return exit{
+		state: cmd.ProcessState, uptime: time.Since(began),
+		wasKilled: ctx.Err() != nil && wasKilled(cmd.ProcessState),
+	}, nil
+}
+
+func wasKilled(state *os.ProcessState) bool {
+	status, ok := state.Sys().(syscall.WaitStatus)
+	return ok && status.Signaled() && status.Signal() == syscall.SIGKILL
 }

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -23,6 +22,8 @@ import (
 	"concordat/node/outputs"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/founding"
+	"concordat/node/tools/nodeline"
+	"concordat/node/tools/ownnode"
 )
 
 // Command returns `concordat up`.
@@ -35,7 +36,7 @@ func Command(a *cmdutil.App) *cobra.Command {
 			"If one of the two ends, it is started again, and the other keeps running. Only a node that fails at its first start\n" +
 			"ends this command, with the node's exit code.\n\n" +
 			"The node is this program, or the enclave or image that `init service` and `join` advise. Name any other command\n" +
-			"after --; it runs in DIR.",
+			"after --; it runs in DIR. The folder remembers it in up.json, until you name another or remove that file.",
 		Example: "  concordat up\n  concordat up /srv/alice --listen 127.0.0.1:8500\n" +
 			"  concordat up -- concordat-node --config node/config.json",
 		Args: cobra.ArbitraryArgs,
@@ -75,15 +76,19 @@ const lockFile = "up.lock"
 
 // Site is what runs in one folder.
 type Site struct {
+	timing
 	app  *cmdutil.App
 	dir  string // absolute
 	lock *os.File
 	// A line is empty if the folder lacks that part.
-	nodeLine, followerLine []string
-	pidFile                string // the node's
+	nodeLine, followerLine nodeline.Line
+	// isLineNew is set until a node's line that was given is remembered.
+	isLineNew bool
+	// These show that the node has loaded. Each may be "".
+	pidFile, nodeURL string
 }
 
-// Open reads and locks a folder. An empty nodeLine means the default of the node's platform.
+// Open reads and locks a folder. An empty nodeLine means the folder's own.
 func Open(a *cmdutil.App, c *cobra.Command, dir string, nodeLine []string) (*Site, error) {
 	a.DetachLog()
 	flags, err := followerFlags(c)
@@ -93,7 +98,9 @@ func Open(a *cmdutil.App, c *cobra.Command, dir string, nodeLine []string) (*Sit
 	if dir, err = filepath.Abs(dir); err != nil {
 		return nil, err
 	}
-	s := &Site{app: a, dir: dir, nodeLine: nodeLine}
+	s := &Site{
+		timing: defaultTiming, app: a, dir: dir, nodeLine: nodeLine, isLineNew: len(nodeLine) > 0,
+	}
 	if err := errors.Join(s.readNode(), s.readFollower(flags)); err != nil {
 		return nil, err
 	}
@@ -131,6 +138,7 @@ func (s *Site) readNode() error {
 	path := filepath.Join(s.dir, founding.NodeConfigFile)
 	text, err := textfile.ReadBounded(path, textfile.MaxTextSize)
 	if errors.Is(err, fs.ErrNotExist) {
+		s.loadTimeout, s.isLineNew = 0, false // a node that is named is none of this folder
 		return nil
 	} else if err != nil {
 		return err
@@ -142,8 +150,11 @@ func (s *Site) readNode() error {
 	if c.Output.PID != "" {
 		s.pidFile = config.Folder(s.dir).Path(c.Output.PID)
 	}
+	if list := ownnode.InConfig(c); len(list) > 0 {
+		s.nodeURL = "https://" + list[0].LocalAddress()
+	}
 	if len(s.nodeLine) == 0 {
-		s.nodeLine, err = defaultNodeLine(platform.Kind(c.Attestation.Platform))
+		s.nodeLine, err = s.chooseNodeLine(platform.Kind(c.Attestation.Platform))
 	}
 	return err
 }
@@ -169,10 +180,10 @@ type FirstBoot struct {
 
 // Run runs node and follower until the context ends. first may be nil.
 func (s *Site) Run(ctx context.Context, first *FirstBoot) error {
-	follower := &child{name: "follower", command: s.followerCommand, say: s.say}
+	follower := &child{timing: s.timing, name: "follower", run: s.runFollowerOnce, say: s.say}
 	switch {
 	case len(s.nodeLine) == 0:
-		s.say("there is no %s, so only the follower runs", founding.NodeConfigFile)
+		s.say("this folder has no node for this machine, so only the follower runs")
 		follower.mustStart = true
 		return follower.supervise(ctx)
 	case len(s.followerLine) == 0:
@@ -206,7 +217,7 @@ func (s *Site) runFirstBoot(ctx context.Context, first *FirstBoot) error {
 		first.AwaitEnd(ctx)
 		stop()
 	}()
-	err := s.newNode(first.Args).runWatched(ctx)
+	_, err := s.newNode(first.Args).runWatched(ctx)
 	stop()
 	<-awaited
 	if err != nil {
@@ -216,9 +227,8 @@ func (s *Site) runFirstBoot(ctx context.Context, first *FirstBoot) error {
 }
 
 func (s *Site) newNode(args []string) *child {
-	node := &child{name: "node", say: s.say, command: func(ctx context.Context) (*exec.Cmd, error) {
-		return s.nodeCommand(ctx, args)
-	}}
+	node := &child{timing: s.timing, name: "node", say: s.say}
+	node.run = func(ctx context.Context) (exit, error) { return s.runNodeOnce(ctx, args) }
 	if len(args) == 0 {
 		node.prepare = s.prepareNode
 	}

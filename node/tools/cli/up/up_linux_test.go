@@ -20,7 +20,7 @@ func newSite(t *testing.T, name, script string) *Site {
 			Stdio: cmdutil.Stdio{Err: new(fixture.Log)}, Env: func(string) string { return "" },
 		},
 		dir: dir, pidFile: filepath.Join(dir, "pid"), nodeLine: []string{"sh", "-c", script, name},
-		followerLine: []string{"sleep", "600"},
+		followerLine: []string{"sleep", "600"}, timing: defaultTiming,
 	}
 }
 

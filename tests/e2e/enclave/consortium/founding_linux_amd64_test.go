@@ -42,7 +42,10 @@ func checkRehearsal(t *testing.T, e *sandbox.Enclave) {
 	page := manual.Read(t, "DEPLOY.md")
 	plain := strings.Split(page.Section(t, "## Found a service").Steps()[1].Script, "\n")
 	changed := strings.Split(steps[1].Script, "\n")
-	page = page.Replace(plain[1], changed[1], plain[2], changed[2]+"\nconcordat follow")
+	page = page.Replace(plain[1], changed[1], plain[2], changed[2])
+	for _, o := range list {
+		o.UsesUp = true
+	}
 	run := func(heading string) { orgs.RunPage(t, list, page.Section(t, heading)) }
 	run("## Found a service")
 	run("## Deploy your app")
@@ -51,8 +54,13 @@ func checkRehearsal(t *testing.T, e *sandbox.Enclave) {
 	run("## Verify a receipt")
 	_, banking, _ := strings.Cut(rehearsal.Text, steps[1].Script+"```\n")
 	orgs.RunPage(t, list, manual.Page{Text: banking})
+	list[0].Run("concordat upgrade plan").Exits(0).Prints("The upgrade is complete.")
+	list[0].Run("concordat gov upgrade").Exits(2).PrintsStderr("another program")
+	list[0].Run("concordat gov upgrade concordat-enclave").Exits(2).PrintsStderr("build.json")
 	for _, o := range list {
-		stopEnclave(o, "concordat enclave stop node/node.pid")
+		o.Node.Signal(os.Interrupt)
+		o.Node.WaitOutput("node stopping")
+		fixture.Equal(t, o.Node.WaitExit(), 0, o.Name)
 	}
 }
 

@@ -126,8 +126,6 @@ func RunStep(t testing.TB, list []*Org, step manual.Step) (lines []string, outpu
 			switch {
 			case line == nodeLine:
 				o.StartNode()
-			case isEnclaveLine(line):
-				o.StartEnclave(line)
 			case line == upLine && o.UsesUp:
 				o.StartUp()
 			case line == upLine:
