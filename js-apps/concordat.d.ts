@@ -19,8 +19,36 @@ declare namespace concordat {
   /**
    * Makes the service POST `body` as JSON to `path` (without /app), at `time` or soon after. The
    * endpoint needs the policy "scheduler". The job is retried until its writes count, exactly once.
+   * Returns its id.
    */
-  function schedule(time: number | Date, path: string, body?: unknown): void;
+  function schedule(time: number | Date, path: string, body?: unknown): string;
+
+  namespace jobs {
+    interface Job {
+      id: string;
+      /** When it runs next, in milliseconds since 1970. */
+      time: number;
+      path: string;
+      body?: any;
+      failures: number;
+      cursor: string;
+    }
+
+    interface ListOptions {
+      /** What the paths begin with. */
+      prefix?: string | undefined;
+      /** The cursor of the last job of the page before. */
+      after?: string | undefined;
+      /** 100 by default. */
+      limit?: number | undefined;
+    }
+
+    /** The jobs that are not done: those that have failed, and then the others, each by time. */
+    function list(options?: ListOptions): Job[];
+
+    /** Removes a job. Returns false for one that is done, or was cancelled before. */
+    function cancel(id: string): boolean;
+  }
 
   namespace kv {
     interface RangeOptions {

@@ -58,6 +58,8 @@ var all = []Feature{
 	{"authority_overlap", "0.5.0", hasRows(tables.AuthorityOverlapTable)},
 	{"user_overlap", "0.5.0", hasRows(tables.UsersOverlaps)},
 	{"follower_keys", "0.5.0", hasRows(tables.FollowerKeyRuleTable)},
+	{"recurring", "0.5.0", endpointHas("recurring")},
+	{"concordat.jobs", "0.5.0", rowContains(tables.ModulesTable, "concordat.jobs")},
 }
 
 // Used returns the names of the features that a state uses.

@@ -166,6 +166,7 @@ func (c *stateComparison) runChecks() []Warning {
 	c.checkSealing()
 	c.checkPlatforms()
 	c.checkEndpoints()
+	c.checkJobs()
 	c.checkBuiltinApp()
 	c.checkModels()
 	c.checkExceptions()

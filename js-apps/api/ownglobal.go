@@ -52,7 +52,7 @@ var globalProbe = regexp.MustCompile(
 func probesConcordat(source []byte) bool {
 	for _, use := range []string{
 		"concordat.kv", "concordat?.kv", ".kv.range(", "concordat.node", "concordat?.node",
-		"concordat.events", "concordat?.events",
+		"concordat.events", "concordat?.events", "concordat.jobs.", "concordat?.jobs.",
 		"concordat.now(", "concordat?.now(", "concordat.schedule(", "concordat?.schedule(",
 	} {
 		if bytes.Contains(source, []byte(use)) {

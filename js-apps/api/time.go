@@ -58,13 +58,23 @@ func scheduleJob(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runt
 	if !ok {
 		return runtime.Exception
 	}
-	if err := host.Time.Schedule(at, path, []byte(body)); err != nil {
+	id, err := addJob(host.Time, at, path, []byte(body))
+	if err != nil {
 		return i.Throw(runtime.TypeError, "Failed to schedule: "+err.Error())
 	}
 	if !it.chargeTx() {
 		return i.ThrowOutOfMemory()
 	}
-	return runtime.Undefined
+	return toScriptValue(i, id)
+}
+
+// addJob returns the job's id, or Undefined if the view knows none.
+func addJob(view TimeView, at time.Time, path string, body []byte) (any, error) {
+	if withIDs, ok := view.(JobsView); ok {
+		id, err := withIDs.AddJob(at, path, body)
+		return id.String(), err
+	}
+	return Undefined{}, view.Schedule(at, path, body)
 }
 
 // jobTime rounds up. What is no time becomes the zero time, which Schedule refuses. !ok means that

@@ -12,6 +12,7 @@ import (
 var (
 	parsedProperties = []string{
 		"idempotency_key", "indexed_maps", "models", "provable", "receipt_format", "respond_after",
+		"recurring",
 	}
 	// What is below an operation is OpenAPI's, and has names of the application's choice.
 	operationProperties = []string{

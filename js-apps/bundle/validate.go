@@ -65,6 +65,9 @@ func validateBundle(b *Bundle) error {
 			if _, err := ServesEvents(verb, metadata.Endpoints[route][verb]); err != nil {
 				return fmt.Errorf("%s: %w", where, err)
 			}
+			if _, err := ParseRecurring(verb, route, metadata.Endpoints[route][verb]); err != nil {
+				return fmt.Errorf("%s: %w", where, err)
+			}
 			if err := validateEndpoint(metadata.Endpoints[route][verb], names); err != nil {
 				return fmt.Errorf("%s: %w", where, err)
 			}

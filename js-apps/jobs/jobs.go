@@ -1,4 +1,4 @@
-// Package jobs keeps the calls that an application has scheduled, in two private tables
+// Package jobs keeps the calls that an application has scheduled, in private tables
 // (docs/spec/time.md). Times are milliseconds since 1970. The package is pure.
 package jobs
 
@@ -21,6 +21,11 @@ const (
 	Table = "ccf.internal.concordat.jobs"
 	// RetriesTable has those that have failed.
 	RetriesTable = Table + ".retries"
+	// RecurringTable has the newest job of each recurring endpoint, by its path.
+	RecurringTable = Table + ".recurring"
+	// RoutesTable has, as keys, the path templates for which jobs were ever scheduled. A job's own
+	// path is private, so these name it once its endpoint is gone.
+	RoutesTable = Table + ".routes"
 	// Policy is the authentication policy that admits only jobs.
 	Policy = "scheduler"
 )
@@ -38,8 +43,8 @@ const (
 )
 
 // A key is the time, a digest of the value, and a number that tells equal jobs apart. So a replay
-// makes the same key, and only equal jobs conflict. A value is the number of failures, the path, a
-// line feed and the body.
+// makes the same key, and only equal jobs conflict. The key of a retry is its time and the job's
+// ID. A value is the number of failures, the path, a line feed and the body.
 const (
 	timeBytes     = 8
 	digestBytes   = 16
@@ -80,13 +85,15 @@ func New(now, at time.Time, path string, body []byte) (Job, error) {
 var ErrNoEndpoint = errors.New(`the path must be that of a POST endpoint that writes and has the policy "scheduler", without /app`)
 
 // Add stores the job. The transaction must record a time that is no later than Due.
-func (j Job) Add(tx *kv.Tx) {
+func (j Job) Add(tx *kv.Tx) { j.Insert(tx) }
+
+// Insert is Add, and returns the job's ID.
+func (j Job) Insert(tx *kv.Tx) ID {
 	name := Table
 	if j.Failures > 0 {
 		name = RetriesTable
 	}
-	value := binary.BigEndian.AppendUint32(nil, j.Failures)
-	value = append(append(append(value, j.Path...), '\n'), j.Body...)
+	value := j.encodeValue()
 	digest := sha256.Sum256(value)
 	prefix := append(KeyBefore(j.Due), digest[:digestBytes]...)
 	table, key := tx.Map(name), binary.BigEndian.AppendUint64(prefix, 0)
@@ -98,6 +105,12 @@ func (j Job) Add(tx *kv.Tx) {
 		})
 	}
 	table.Put(key, value)
+	return idOfRow(name, key)
+}
+
+func (j Job) encodeValue() []byte {
+	value := binary.BigEndian.AppendUint32(nil, j.Failures)
+	return append(append(append(value, j.Path...), '\n'), j.Body...)
 }
 
 // KeyBefore returns a key between the jobs of a time and all earlier ones.
@@ -142,8 +155,15 @@ func (j Job) Postpone(tx *kv.Tx, now int64) {
 	j.Remove(tx)
 	j.Due = now + min(int64(minBackoff)<<min(j.Failures, 32), maxBackoff)
 	j.Failures++
-	j.Add(tx)
+	id, retries := j.ID(), tx.Map(RetriesTable)
+	for retries.Has(append(KeyBefore(j.Due), id[:]...)) { // an equal job has the same ID
+		j.Due++
+	}
+	retries.Put(append(KeyBefore(j.Due), id[:]...), j.encodeValue())
 }
+
+// WrittenAt returns the transaction that scheduled a job that Next returned, or last postponed it.
+func (j Job) WrittenAt() ledger.Seqno { return j.version }
 
 // FirstDue returns the earliest job of both tables, nil if none is due at a time.
 func FirstDue(tx *kv.Tx, now int64) (first *Job) {

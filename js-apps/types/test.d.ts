@@ -22,6 +22,12 @@ declare module "concordat:test" {
     /** With 0 it runs the jobs that are due. */
     advanceTime(milliseconds: number): JobRun[];
 
+    /**
+     * Replaces the app, and keeps the state. `path` leads from the app's folder to another one or to
+     * a bundle.json, and "." is the app itself. Returns the runs of the jobs that had failed.
+     */
+    deploy(path: string): JobRun[];
+
     /** Reads and writes rows without the app. Keys and values are encoded as a request's body. */
     table(name: string): {
       get(key: unknown): ArrayBuffer | undefined;

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"concordat/js-apps/jobs"
 	"concordat/ledger"
 	"concordat/node/endpoints/native"
 	"concordat/node/http/frontend"
@@ -30,6 +31,7 @@ type endpoint struct {
 	after               frontend.After
 	receipt             frontend.ReceiptFormat
 	idempotency         *frontend.Idempotency
+	recurs              *jobs.Recurrence
 	authorize           func(*Ctx) error
 	finish              func(*Ctx, ledger.TxID) error
 	host                *native.Host
@@ -50,7 +52,7 @@ func (e *endpoint) toFrontend(host native.Host) (frontend.Endpoint, error) {
 		Verb: e.method, Path: e.path, Mode: e.mode, Forwarding: e.forwarding, Redirect: e.redirect,
 		Slow:   e.extraForwardTimeout,
 		Hidden: e.hidden, Doc: &e.doc, SignedTarget: e.signedTarget,
-		After: e.after, Receipt: e.receipt, Idempotency: e.idempotency,
+		After: e.after, Receipt: e.receipt, Idempotency: e.idempotency, Recurs: e.recurs,
 		Handler: func(c *frontend.Context) error { return e.serveRequest(e.host, c) },
 	}
 	if e.servesEvents {
@@ -100,6 +102,9 @@ func (e *endpoint) validate() (errs []error) {
 	refuse(e.provable && (e.finish != nil || e.after == frontend.AfterCommitReceipt),
 		"app.Finish and app.AfterCommitWithReceipt would change the answer that app.Provable proves: use app.AfterCommit")
 	if _, err := frontend.CompileTemplate(e.path); err != nil {
+		errs = append(errs, err)
+	}
+	if err := e.validateRecurring(); err != nil {
 		errs = append(errs, err)
 	}
 	if e.registrationErr != nil {

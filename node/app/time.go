@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"concordat/js-apps/jobs"
+	"concordat/js-apps/zones"
 	"concordat/node/http/frontend"
 )
 
@@ -25,16 +26,30 @@ func (c *Ctx) Now() (time.Time, error) {
 // The path is without /app, and its endpoint has the policy Scheduler. The body is sent as JSON;
 // nil sends none. The job exists if this transaction commits. It runs until its own writes count,
 // which they do exactly once.
-func (c *Ctx) Schedule(at time.Time, path string, body any) (err error) {
+func (c *Ctx) Schedule(at time.Time, path string, body any) error {
+	_, err := c.AddJob(at, path, body)
+	return err
+}
+
+// AddJob is Schedule, and returns the job's id for CancelJob.
+func (c *Ctx) AddJob(at time.Time, path string, body any) (id string, err error) {
 	if c.sequenced || c.endpoint.mode != frontend.ReadWrite {
-		return errf("only the handler of an endpoint that writes can schedule a job")
+		return "", errf("only the handler of an endpoint that writes can schedule a job")
 	}
 	var encoded []byte
 	if body != nil {
 		encoded, err = json.Marshal(body)
 	}
 	if err != nil {
-		return err
+		return "", err
 	}
-	return c.fc.Schedule(at, path, encoded)
+	added, err := c.fc.AddJob(at, path, encoded)
+	if err != nil {
+		return "", err
+	}
+	return added.String(), nil
 }
+
+// Zone returns a time zone such as "Europe/Zurich", from the database in the measured program.
+// time.LoadLocation would read the host's.
+func Zone(name string) (*time.Location, error) { return zones.Load(name) }

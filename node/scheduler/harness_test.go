@@ -70,7 +70,7 @@ func (n *testNode) Submit(tx *kv.Tx, _ frontend.SubmitOptions) (ledger.TxID, err
 }
 
 // startNode is for a bubble of synctest.
-func startNode(t *testing.T) *testNode {
+func startNode(t *testing.T, more ...frontend.Endpoint) *testNode {
 	n := &testNode{t: t, store: kv.New(kv.NewMemBase(), kv.Options{})}
 	t.Cleanup(func() { n.store.Close() })
 	n.view.Store(2)
@@ -92,13 +92,13 @@ func startNode(t *testing.T) *testNode {
 	n.front = fixture.Must(frontend.New(frontend.Config{
 		Ledger: self, Clock: clock.Now, Log: fixture.Quiet,
 		DiskFull: func(string) bool { return n.full.Load() },
-		Actors: []frontend.Actor{{Name: "app", Open: isOpen, Endpoints: []frontend.Endpoint{
+		Actors: []frontend.Actor{{Name: "app", Open: isOpen, Endpoints: append([]frontend.Endpoint{
 			{Verb: "POST", Path: "/count/{name}", Auth: scheduled, Handler: n.countRun},
 			{Verb: "POST", Path: "/open/{name}", Handler: n.countRun},
 			{Verb: "POST", Path: "/stamp/{takes}", Handler: stamp},
 			{Verb: "POST", Path: "/schedule/{in}", Handler: schedule},
 			{Verb: "POST", Path: "/report", Mode: frontend.ReadOnly, Handler: n.scheduler.ServeReport},
-		}}},
+		}, more...)}},
 	}))(t)
 	fixture.Background(t, func(ctx context.Context) { n.scheduler.Run(ctx, n.front) })
 	return n

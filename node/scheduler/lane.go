@@ -3,6 +3,7 @@ package scheduler
 import (
 	"context"
 	"math"
+	"sync/atomic"
 	"time"
 
 	"concordat/js-apps/jobs"
@@ -28,12 +29,16 @@ const (
 	untilWoken     = time.Duration(math.MaxInt64)
 )
 
-// lane runs the jobs of one table, one at a time. Only wake is for other goroutines.
+// lane runs the jobs of one table, one at a time. Other goroutines use only wake and deployed.
 type lane struct {
 	*Config
 	runner Runner
 	table  string
 	woken  chan struct{}
+	// deployed is set when the application may have changed.
+	deployed atomic.Bool
+	// Jobs that failed up to mendedAt run without their backoff. It is 0 when none is left.
+	mendedAt ledger.Seqno
 
 	// In view, no job is or will be due before floor. So a sweep passes few deleted rows.
 	view  ledger.View
@@ -72,6 +77,10 @@ func (l *lane) sweep(ctx context.Context) (time.Duration, error) {
 	}
 	if view != l.view { // a rollback may have brought jobs back
 		l.view, l.floor = view, 0
+		l.deployed.Store(true) // an application in Go is deployed with a new primary
+	}
+	if err := l.retryAfterDeployment(ctx); err != nil {
+		return 0, err
 	}
 	job, recorded, ok := l.readNext(jobs.KeyBefore(l.floor))
 	if !ok {
@@ -90,6 +99,28 @@ func (l *lane) sweep(ctx context.Context) (time.Duration, error) {
 		job, _, ok = l.readNext(job.Key)
 	}
 	return 0, nil
+}
+
+// retryAfterDeployment runs each job once that failed under an earlier application.
+func (l *lane) retryAfterDeployment(ctx context.Context) error {
+	if l.deployed.Swap(false) && l.table == jobs.RetriesTable {
+		tx := l.Ledger().Begin()
+		l.mendedAt = tx.Snapshot()
+		tx.Release()
+	}
+	if l.mendedAt == 0 {
+		return nil
+	}
+	for job, _, ok := l.readNext(nil); ok && ctx.Err() == nil; job, _, ok = l.readNext(job.Key) {
+		if job.WrittenAt() > l.mendedAt {
+			continue
+		}
+		if err := l.runJob(ctx, job); err != nil {
+			return err
+		}
+	}
+	l.mendedAt = 0
+	return nil
 }
 
 // readNext returns the first job after a key, and the ledger's time in the same state. Jobs that

@@ -2,10 +2,12 @@ package scheduler
 
 import (
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"concordat/js-apps/jobs"
+	"concordat/ledger/kv"
 	"concordat/ledger/txtime"
 	"concordat/node/http/frontend"
 )
@@ -25,6 +27,8 @@ type JobsReport struct {
 	Failing uint64 `json:"failing"`
 	// FailingRoutes has the path templates of the next retries, or RemovedRoute.
 	FailingRoutes []string `json:"failing_routes,omitempty"`
+	// RemovedRoutes has the former templates for which RemovedRoute stands, where they are known.
+	RemovedRoutes []string `json:"removed_routes,omitempty"`
 	// OverdueSeconds is how long the oldest job that has not run yet is due.
 	OverdueSeconds uint64 `json:"overdue_seconds"`
 }
@@ -103,10 +107,32 @@ func describeJobs(c *frontend.Context, now int64) (r JobsReport) {
 		route := RemovedRoute
 		if e := c.JobEndpoint(job.Path); e != nil {
 			route = e.FullPath()
+		} else if former := findFormerRoute(tx, job.Path); former != "" {
+			r.RemovedRoutes = append(r.RemovedRoutes, "/app"+former)
 		}
 		r.FailingRoutes = append(r.FailingRoutes, route)
 	}
 	slices.Sort(r.FailingRoutes)
 	r.FailingRoutes = slices.Compact(r.FailingRoutes)
+	slices.Sort(r.RemovedRoutes)
+	r.RemovedRoutes = slices.Compact(r.RemovedRoutes)
 	return r
+}
+
+// findFormerRoute returns a template that has had jobs and fits the path of one, or "".
+func findFormerRoute(tx *kv.Tx, target string) (route string) {
+	path, _, _ := strings.Cut(target, "?")
+	routes := tx.Map(jobs.RoutesTable)
+	if routes.Has([]byte(path)) {
+		return path
+	}
+	routes.Range(kv.Range{}, func(key, _ []byte) bool {
+		if t, _ := frontend.CompileTemplate(string(key)); t != nil { // nil without parameters
+			if _, fits := t.Match(path); fits {
+				route = string(key)
+			}
+		}
+		return route == ""
+	})
+	return route
 }

@@ -1,8 +1,9 @@
 // Package scheduler keeps the time of a node, and runs the application's jobs when they are due
 // (DESIGN.md).
 //
-// Goroutines: Scheduler.Run has one for each table of jobs, and one that watches the ledger's time.
-// A survey of clocks has one for each other voter, until it is silent for surveyTimeout.
+// Goroutines: Scheduler.Run has one for each table of jobs, one that plans the recurring ones, and
+// one that watches the ledger's time. A survey of clocks has one for each other voter, until it is
+// silent for surveyTimeout.
 package scheduler
 
 import (
@@ -11,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"concordat/governance/tables"
 	"concordat/js-apps/jobs"
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
@@ -23,6 +25,7 @@ import (
 type Runner interface {
 	Time() (int64, error)
 	RunJob(context.Context, jobs.Job) (frontend.JobResult, error)
+	PlanJobs(context.Context) error
 }
 
 // Config has what a Scheduler needs.
@@ -39,6 +42,7 @@ type Config struct {
 type Scheduler struct {
 	Config
 	lanes [2]lane
+	plan  chan struct{} // wakes the planner
 	// timed is set, and firstTime closed, once the ledger has a time.
 	timed     atomic.Bool
 	firstTime chan struct{}
@@ -47,20 +51,35 @@ type Scheduler struct {
 
 // New returns a Scheduler that does not run yet.
 func New(cfg Config) *Scheduler {
-	s := &Scheduler{Config: cfg, firstTime: make(chan struct{})}
+	s := &Scheduler{Config: cfg, firstTime: make(chan struct{}), plan: make(chan struct{}, 1)}
 	for i, table := range []string{jobs.Table, jobs.RetriesTable} {
 		s.lanes[i] = lane{Config: &s.Config, table: table, woken: make(chan struct{}, 1)}
 	}
 	return s
 }
 
-// RegisterHooks makes the scheduler notice the first time, and new jobs.
+// RegisterHooks makes the scheduler notice the first time, new and finished jobs, and deployments.
 func (s *Scheduler) RegisterHooks(state *kv.Store) {
+	for _, table := range []string{
+		tables.EndpointsTable, tables.ModulesTable, tables.JSRuntimeOptions, tables.BuiltinAppTable,
+	} {
+		state.OnCommit(table, func(ledger.TxID, ledger.MapWrites) {
+			for i := range s.lanes {
+				s.lanes[i].deployed.Store(true)
+			}
+			s.Wake()
+		})
+	}
 	state.OnApply(txtime.Table, func(ledger.TxID, ledger.MapWrites) { s.markTimed() })
 	for i := range s.lanes {
 		state.OnApply(s.lanes[i].table, func(_ ledger.TxID, w ledger.MapWrites) {
 			if len(w.Writes) > 0 {
 				s.lanes[i].wake()
+			}
+		})
+		state.OnCommit(s.lanes[i].table, func(_ ledger.TxID, w ledger.MapWrites) {
+			if len(w.Removes) > 0 {
+				s.wakePlanner()
 			}
 		})
 	}
@@ -81,6 +100,7 @@ func (s *Scheduler) markTimed() {
 
 // Wake makes the scheduler look for jobs. A node calls it when its role has changed.
 func (s *Scheduler) Wake() {
+	s.wakePlanner()
 	for i := range s.lanes {
 		s.lanes[i].wake()
 	}
@@ -89,8 +109,11 @@ func (s *Scheduler) Wake() {
 // openPollInterval is how often a node whose ledger has a time checks whether the service is open.
 const openPollInterval = 100 * time.Millisecond
 
-// Run works until ctx ends. It sleeps until the ledger has a time, without which there is no job.
+// Run works until ctx ends. The lanes sleep until the ledger has a time: no job is without one.
 func (s *Scheduler) Run(ctx context.Context, runner Runner) {
+	var workers sync.WaitGroup
+	defer workers.Wait()
+	workers.Go(func() { s.runPlanner(ctx, runner) })
 	select {
 	case <-s.firstTime:
 	case <-ctx.Done():
@@ -101,11 +124,9 @@ func (s *Scheduler) Run(ctx context.Context, runner Runner) {
 			return
 		}
 	}
-	var lanes sync.WaitGroup
 	for i := range s.lanes {
 		s.lanes[i].runner = runner
-		lanes.Go(func() { s.lanes[i].run(ctx) })
+		workers.Go(func() { s.lanes[i].run(ctx) })
 	}
 	s.Clock.watchDrift(ctx, s.Ledger())
-	lanes.Wait()
 }

@@ -70,6 +70,15 @@ func (s *Service) AdvanceTime(d time.Duration) []JobRun {
 	return s.SetTime(s.Now().Add(d))
 }
 
+// Deploy replaces the application with another version, and keeps the state. Each job that has
+// failed then runs at once. It returns those runs.
+func (s *Service) Deploy(build func(*app.App) error) []JobRun {
+	s.t.Helper()
+	runs, err := s.bed.Deploy(testbed.Config{Native: app.Build(build)})
+	s.check(err)
+	return runs
+}
+
 // Caller is a client. It has the fields ID and Account, and for a token Authorization.
 type Caller struct {
 	*testbed.Caller

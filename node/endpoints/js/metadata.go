@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"concordat/js-apps/bundle"
+	"concordat/js-apps/jobs"
 	"concordat/node/http/frontend"
 )
 
@@ -168,6 +169,9 @@ func (a *App) parseEndpoint(key string, row []byte) (frontend.Endpoint, bool) {
 	if e.Broken == nil {
 		e.Idempotency, e.Broken = m.parseIdempotency()
 	}
+	if e.Broken == nil {
+		e.Recurs, e.Broken = a.parseRecurring(verb, path, row)
+	}
 	provable, err := bundle.ParseProvable(m.Provable, m.After, m.Mode)
 	if provable {
 		e.ProvenApp = a.identifyApp
@@ -176,6 +180,15 @@ func (a *App) parseEndpoint(key string, row []byte) (frontend.Endpoint, bool) {
 		e.Broken = err
 	}
 	return e, true
+}
+
+// parseRecurring returns nil for an endpoint that does not recur.
+func (a *App) parseRecurring(verb, path string, row []byte) (*jobs.Recurrence, error) {
+	r, err := bundle.ParseRecurring(verb, path, row)
+	if r != nil && a.cfg.Restrict != nil {
+		return nil, errors.New("a custom endpoint cannot schedule: remove recurring")
+	}
+	return r, err
 }
 
 // parseIdempotency returns nil for an endpoint that runs repeated requests again.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"concordat/js-apps/jobs"
 	"concordat/ledger"
 	"concordat/ledger/answer"
 )
@@ -117,6 +118,8 @@ type Endpoint struct {
 	// ProvenApp makes the endpoint provable, and names its application as the request's transaction
 	// sees it; nil for other endpoints.
 	ProvenApp func(*Context) answer.App
+	// Recurs has the times at which a job calls the endpoint; nil for none.
+	Recurs *jobs.Recurrence
 	// Style is that of the endpoint's application; nil for the node's own.
 	Style *Style
 

@@ -66,19 +66,26 @@ func (c *Context) JobEndpoint(path string) *Endpoint {
 
 // Schedule adds a job to the request's transaction. The body is JSON, or empty.
 func (c *Context) Schedule(at time.Time, path string, body []byte) error {
+	_, err := c.AddJob(at, path, body)
+	return err
+}
+
+// AddJob is Schedule, and returns the job's ID.
+func (c *Context) AddJob(at time.Time, path string, body []byte) (jobs.ID, error) {
 	now, err := c.Now()
 	if err != nil {
-		return err
+		return jobs.ID{}, err
 	}
 	job, err := jobs.New(now, at, path, body)
 	if err != nil {
-		return err
+		return jobs.ID{}, err
 	}
-	if c.JobEndpoint(path) == nil {
-		return jobs.ErrNoEndpoint
+	e := c.JobEndpoint(path)
+	if e == nil {
+		return jobs.ID{}, jobs.ErrNoEndpoint
 	}
-	job.Add(c.Tx())
-	return nil
+	jobs.NoteRoute(c.Tx(), e.Path)
+	return job.Insert(c.Tx()), nil
 }
 
 // IsJob reports whether the request is a job. Its response is dropped.
@@ -109,7 +116,7 @@ func (c *Context) admitJob() error {
 	if err != nil {
 		return err
 	}
-	if now.UnixMilli() < c.job.Due {
+	if now.UnixMilli() < c.job.Due && c.job.Failures == 0 { // a deployment ends a backoff
 		c.job.early = true
 		return Errorf(http.StatusTooEarly, CodeTimeUnavailable, "The job is not due yet.")
 	}

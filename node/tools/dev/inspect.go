@@ -318,6 +318,7 @@ func (r *Rerun) compareWrites(rerunWrites ledger.WriteSet) {
 	}
 	for _, w := range r.Written {
 		if isTimekeeping(w) {
+			delete(ours, [2]string{w.Table, w.Key}) // the script may have cancelled that job
 			continue
 		}
 		if w.Table == models.RecordsTable || w.Table == frontend.ProofsTable ||

@@ -28,18 +28,26 @@ func (r recordedTime) Now() (time.Time, error) {
 
 // Schedule implements api.TimeView.
 func (r recordedTime) Schedule(at time.Time, path string, body []byte) error {
-	now, err := r.Now()
-	if err != nil {
-		return err
-	}
-	job, err := jobs.New(now, at, path, body)
-	if err == nil {
-		job.Add(r.tx)
-	}
+	_, err := r.AddJob(at, path, body)
 	return err
 }
 
-// isTimekeeping reports whether a write is the node's record of the time, or of a finished job.
+// AddJob implements api.JobsView.
+func (r recordedTime) AddJob(at time.Time, path string, body []byte) (jobs.ID, error) {
+	now, err := r.Now()
+	if err != nil {
+		return jobs.ID{}, err
+	}
+	job, err := jobs.New(now, at, path, body)
+	if err != nil {
+		return jobs.ID{}, err
+	}
+	return job.Insert(r.tx), nil
+}
+
+// isTimekeeping reports whether a write is the node's record of the time, of a job's route, or of
+// a job that is gone.
 func isTimekeeping(w Write) bool {
-	return w.Table == txtime.Table || strings.HasPrefix(w.Table, jobs.Table) && w.Value == nil
+	return w.Table == txtime.Table || w.Table == jobs.RoutesTable ||
+		strings.HasPrefix(w.Table, jobs.Table) && w.Value == nil
 }

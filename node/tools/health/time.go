@@ -33,6 +33,9 @@ func (s *Summary) judgeJobs(r *scheduler.JobsReport) {
 		routes := slices.Clone(r.FailingRoutes)
 		if i := slices.Index(routes, scheduler.RemovedRoute); i >= 0 {
 			routes[i] = "an endpoint that was removed"
+			if len(r.RemovedRoutes) > 0 {
+				routes[i] += " (" + strings.Join(r.RemovedRoutes, ", ") + ")"
+			}
 		}
 		parts = append(parts, failing+" at "+quote(strings.Join(routes, ", "))+
 			": retries go on until the app answers 2xx there")

@@ -45,6 +45,7 @@ type Service struct {
 	ledger   *memoryLedger
 	apps     *api.Apps
 	frontend *frontend.Frontend
+	log      *slog.Logger
 	clock    atomic.Int64       // milliseconds since 1970
 	holders  map[string]*Caller // of certificates, by role and name
 }
@@ -82,12 +83,16 @@ func (s *Service) deploy(c Config) error {
 	if err != nil {
 		return err
 	}
-	s.frontend, err = frontend.New(frontend.Config{
+	front, err := frontend.New(frontend.Config{
 		Actors: []frontend.Actor{actor}, Ledger: func() frontend.Ledger { return s.ledger },
 		Receipt: s.ledger.history.Receipt, Clock: s.readClock, Log: c.Log,
 		Observe: func(*frontend.Context) {}, // as in a sandbox, the log then has a panic's value
 	})
-	return err
+	if err != nil {
+		return err
+	}
+	s.frontend, s.log = front, c.Log
+	return front.PlanJobs(s.ctx)
 }
 
 func (s *Service) newActor(c Config) (frontend.Actor, error) {

@@ -42,20 +42,32 @@ func (s *Service) SetTime(to time.Time) ([]JobRun, error) {
 	if err := s.checkTime(to); err != nil {
 		return nil, err
 	}
+	if err := s.frontend.PlanJobs(s.ctx); err != nil { // a request may have cancelled one
+		return nil, err
+	}
 	runs := []JobRun{}
 	for job := s.firstDueJob(to); job != nil; job = s.firstDueJob(to) {
 		if len(runs) == maxJobRuns {
 			return runs, fmt.Errorf("the job %s is still due after %d runs of jobs", job.Path, len(runs))
 		}
 		s.clock.Store(max(s.clock.Load(), job.Due))
-		r, err := s.frontend.RunJob(s.ctx, *job)
-		if err = errors.Join(err, s.ctx.Err()); err != nil {
+		run, err := s.runJob(*job)
+		if err != nil {
 			return runs, err
 		}
-		runs = append(runs, JobRun{job.Path, r.Done, r.Status, string(r.Body)})
+		runs = append(runs, run)
 	}
 	s.clock.Store(to.UnixMilli())
 	return runs, s.deleteExpiredEvents()
+}
+
+// runJob runs a job, and plans the next if it recurs.
+func (s *Service) runJob(job jobs.Job) (JobRun, error) {
+	r, err := s.frontend.RunJob(s.ctx, job)
+	if err = errors.Join(err, s.ctx.Err()); err != nil {
+		return JobRun{}, err
+	}
+	return JobRun{job.Path, r.Done, r.Status, string(r.Body)}, s.frontend.PlanJobs(s.ctx)
 }
 
 func (s *Service) checkTime(t time.Time) error {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"concordat/js-apps/api"
+	"concordat/js-apps/bundle"
 	"concordat/ledger"
 	"concordat/ledger/kv"
 	"concordat/node/tools/testbed"
@@ -17,6 +18,8 @@ import (
 type bridge struct {
 	service *testbed.Service
 	callers []*testbed.Caller // the first is anonymous
+	// readBundle reads another version of the application.
+	readBundle func(path string) (*bundle.Bundle, error)
 }
 
 // bridgeArgs has the arguments of all functions. Each reads its own.
@@ -30,7 +33,9 @@ type bridgeArgs struct {
 	Key, Value []byte
 }
 
-func newBridge(s *testbed.Service) *bridge { return &bridge{s, []*testbed.Caller{{}}} }
+func newBridge(s *testbed.Service, read func(string) (*bundle.Bundle, error)) *bridge {
+	return &bridge{s, []*testbed.Caller{{}}, read}
+}
 
 func (b *bridge) globals() api.Globals {
 	s, functions := b.service, map[string]api.Native{}
@@ -43,6 +48,7 @@ func (b *bridge) globals() api.Globals {
 		"call":    b.call,
 		"get":     b.getRow,
 		"set":     b.setRow,
+		"deploy":  b.deploy,
 	} {
 		functions[name] = func(_ *kv.Tx, texts []string) (any, error) {
 			var a bridgeArgs
@@ -74,6 +80,14 @@ func (b *bridge) call(a bridgeArgs) (any, error) {
 		result["claims"] = hex.EncodeToString(r.Claims[:])
 	}
 	return result, nil
+}
+
+func (b *bridge) deploy(a bridgeArgs) (any, error) {
+	next, err := b.readBundle(a.Name)
+	if err != nil {
+		return nil, err
+	}
+	return b.service.Deploy(testbed.Config{Bundle: next})
 }
 
 func (b *bridge) getRow(a bridgeArgs) (value any, err error) {

@@ -47,16 +47,32 @@ type Result struct {
 
 // Load reads and compiles the tests of the application in dir, whose bundle is b.
 func Load(ctx context.Context, dir string, b *bundle.Bundle) (*Suite, error) {
-	s := &Suite{Timeout: time.Minute, dir: dir, bundle: b}
-	sources := map[string]string{}
-	for _, m := range b.Modules {
-		sources[m.Name] = m.Module
-	}
-	s.appMaps = sourcemap.Load(dir, sources)
+	s := &Suite{Timeout: time.Minute, dir: dir, bundle: b, appMaps: loadSourceMaps(dir, b)}
 	if err := s.loadTests(ctx); err != nil {
 		return nil, errors.New(s.testMaps.Trace(err.Error()))
 	}
 	return s, nil
+}
+
+func loadSourceMaps(dir string, b *bundle.Bundle) *sourcemap.Files {
+	sources := map[string]string{}
+	for _, m := range b.Modules {
+		sources[m.Name] = m.Module
+	}
+	return sourcemap.Load(dir, sources)
+}
+
+// readVersion reads the bundle that a test deploys. From then on its output has that one's lines.
+func (s *Suite) readVersion(path string, output *outputLog) (*bundle.Bundle, error) {
+	if path == "" || filepath.IsAbs(path) {
+		return nil, errors.New(`deploy needs a path that begins at the app's folder, such as "test/v1" or "."`)
+	}
+	path = filepath.Join(s.dir, path)
+	b, err := bundle.Build(path)
+	if err == nil {
+		output.maps = loadSourceMaps(path, b)
+	}
+	return b, err
 }
 
 // Run runs the tests whose names match, and reports each. A file that throws while it loads, or
@@ -113,7 +129,9 @@ func (s *Suite) callHarness(ctx context.Context, function, file string,
 	timer := time.AfterFunc(s.Timeout, cancel) // the engine's own limit cannot end a long call
 	defer timer.Stop()
 	apps, store := api.NewApps(), kv.NewMemory()
-	apps.Globals = newBridge(service).globals()
+	apps.Globals = newBridge(service, func(path string) (*bundle.Bundle, error) {
+		return s.readVersion(path, output)
+	}).globals()
 	host := &api.Host{Tx: store.Begin(), WebGlobals: true, Clock: service.Now, Restrict: denyTables}
 	defer func() {
 		apps.Close()

@@ -110,3 +110,11 @@ func TestNoBrokenFilePasses(t *testing.T) {
 		fixture.Equal(t, !r.Passed && strings.Contains(r.Failure, want), true, source, r)
 	}
 }
+
+func TestJobsOutliveUpdates(t *testing.T) {
+	results := runAll(t, fixture.Must(load(t, "testdata/cutoff"))(t))
+	fixture.Equal(t, len(results), 4)
+	for _, r := range results {
+		fixture.Equal(t, r.Passed, true, r)
+	}
+}

@@ -102,6 +102,7 @@ const service = {
     return callBridge("setTime", { millis });
   },
   advanceTime: (millis) => service.setTime(now() + millis),
+  deploy: (name) => callBridge("deploy", { name }),
   table: (name) => ({
     get(key) {
       const value = callBridge("get", { name, key: encode(key)[0] });

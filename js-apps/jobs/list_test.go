@@ -1,0 +1,52 @@
+package jobs
+
+import (
+	"strings"
+	"testing"
+
+	"concordat/ledger/kv"
+	"concordat/tests/fixture"
+)
+
+func TestAnIDOutlastsFailures(t *testing.T) {
+	store := kv.NewMemory()
+	defer store.Close()
+	tx := store.Begin()
+	defer tx.Release()
+	list := func(q Query) (ids []ID, cursors []string) {
+		fixture.Check(t, List(tx, q, func(j Job) bool {
+			ids, cursors = append(ids, j.ID()), append(cursors, j.Cursor())
+			return true
+		}))
+		return ids, cursors
+	}
+	job := Job{Due: 7, Path: "/a"}
+	first, equal := job.Insert(tx), job.Insert(tx)
+	released := Job{Due: 9e9, Path: "/b", Failures: 3}.Insert(tx) // as 0.4.0 stored a retry
+	for _, table := range []string{Table, RetriesTable} {
+		failing, _ := Next(tx, table, nil)
+		failing.Postpone(tx, 100)
+	}
+	ids, cursors := list(Query{})
+	fixture.SlicesEqual(t, ids, []ID{first, released, equal})
+	for i, cursor := range cursors {
+		rest, _ := list(Query{After: cursor})
+		fixture.SlicesEqual(t, rest, ids[i+1:])
+	}
+	some, _ := list(Query{Prefix: "/b"})
+	fixture.SlicesEqual(t, some, []ID{released})
+	for _, id := range ids {
+		fixture.Equal(t, Cancel(tx, fixture.Must(ParseID(id.String()))(t), nil), true)
+		fixture.Equal(t, Cancel(tx, id, nil), false)
+	}
+	for _, text := range []string{"0", "02" + cursors[0][2:], strings.Repeat("x", 48), strings.Repeat("x", 66)} {
+		fixture.Fails(t, List(tx, Query{After: text}, nil), errCursor)
+		fixture.Fails(t, fixture.Err(ParseID(text)), "no job's id")
+	}
+	for range 2 { // equal jobs that fail in one millisecond stay two
+		job.Add(tx)
+		failing, _ := Next(tx, Table, nil)
+		failing.Postpone(tx, 100)
+	}
+	fixture.Equal(t, tx.Map(RetriesTable).Size(), 2)
+}

@@ -1,0 +1,3 @@
+export function fail() {
+  return { statusCode: 500 };
+}
