@@ -60,6 +60,7 @@ var all = []Feature{
 	{"follower_keys", "0.5.0", hasRows(tables.FollowerKeyRuleTable)},
 	{"recurring", "0.5.0", endpointHas("recurring")},
 	{"concordat.jobs", "0.5.0", rowContains(tables.ModulesTable, "concordat.jobs")},
+	{"time_zones", "0.5.0", usesTimeZones},
 }
 
 // Used returns the names of the features that a state uses.
@@ -107,6 +108,12 @@ func endpointsWith(property string, matches func(jsondoc.Value) bool) func(*kv.T
 		v, found := endpoint.Lookup(property)
 		return found && matches(v)
 	})
+}
+
+// usesTimeZones finds an app that an earlier node would give UTC, or no Intl.
+func usesTimeZones(tx *kv.Tx) bool {
+	return endpointHas("web_globals")(tx) &&
+		rowContains(tables.ModulesTable, "timeZone", "DateTimeFormat")(tx)
 }
 
 func namesScheduler(policies jsondoc.Value) bool {

@@ -86,6 +86,9 @@ type Host struct {
 	Log func(level slog.Level, tag, msg string)
 	// OmitRequestLines leaves out the line after each request, whatever the script asks for.
 	OmitRequestLines bool
+	// WarnsOfIgnored logs the locales and options that the web globals cannot honour. It is for
+	// development, since those may be private.
+	WarnsOfIgnored bool
 }
 
 // LevelFatal is the level of console.error. It is above slog.LevelError, as CCF's "fatal" is above

@@ -77,6 +77,8 @@ type callState struct {
 	memory       hostMemory
 	// bytes that console printed, or would have printed once the limit was reached
 	loggedBytes int
+	// ignored has the warnings about options that were logged so far.
+	ignored []string
 	// inferDeadline is when the inferences of the call must have ended; zero before the first.
 	inferDeadline time.Time
 	// lastHistorical is the historical state that was used last.

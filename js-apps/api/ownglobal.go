@@ -24,6 +24,11 @@ func (y yieldingLoader) Get(name string) ([]byte, bool) {
 			removeConcordatGlobal(y.it.iso)
 		}
 	}
+	if y.it.call != nil && y.it.call.host.WebGlobals && (!ok || bytes.Contains(code, []byte("Intl"))) {
+		if source, _ := y.it.loader.readSource(name); expectsNoIntl(source) {
+			removeIntl(y.it.iso)
+		}
+	}
 	return code, ok
 }
 
@@ -59,14 +64,19 @@ func probesConcordat(source []byte) bool {
 			return false
 		}
 	}
-	const name, around = "concordat", 24 // the expression would be slow on a whole module
+	return matchesNear(source, "concordat", globalProbe)
+}
+
+// matchesNear tries an expression around each use of a name. It would be slow on a whole module.
+func matchesNear(source []byte, name string, expression *regexp.Regexp) bool {
+	const around = 24
 	for at := 0; ; at += len(name) {
 		next := bytes.Index(source[at:], []byte(name))
 		if next < 0 {
 			return false
 		}
 		at += next
-		if globalProbe.Match(source[max(at-around, 0):min(at+len(name)+around, len(source))]) {
+		if expression.Match(source[max(at-around, 0):min(at+len(name)+around, len(source))]) {
 			return true
 		}
 	}

@@ -18,6 +18,8 @@ var webFunctions = []hostFunction{
 	newHostFunction("fillRandom", 1, markImpure(fillRandom)),
 	newHostFunction("className", 1, className),
 	newHostFunction("tracksLength", 1, tracksLength),
+	newHostFunction("lookUpZone", 2, lookUpZone),
+	newHostFunction("ignore", 1, warnOfIgnored),
 }
 
 // installWebGlobals adds a getter for each web global, which loads its code at the first use.

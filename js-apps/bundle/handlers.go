@@ -28,6 +28,7 @@ func (b *Bundle) CheckHandlers(ctx context.Context) (warnings []string, err erro
 	warnings = CheckProperties(b.Metadata)
 	l := newLoader(b)
 	defer l.close()
+	searchedForLocales := map[string]bool{}
 	for _, route := range slices.Sorted(maps.Keys(metadata.Endpoints)) {
 		for _, verb := range slices.Sorted(maps.Keys(metadata.Endpoints[route])) {
 			h := metadata.Endpoints[route][verb]
@@ -40,6 +41,7 @@ func (b *Bundle) CheckHandlers(ctx context.Context) (warnings []string, err erro
 			if advice := l.adviseWebGlobals(h); advice != "" {
 				warnings = append(warnings, where+": "+advice)
 			}
+			warnings = append(warnings, l.adviseLocales(h, searchedForLocales)...)
 			if !ok {
 				continue
 			}
@@ -118,8 +120,12 @@ type exportLoader struct {
 }
 
 // collectWarning collects a node's log lines about a module that threw. Its functions are still
-// called, and fail far from the cause.
+// called, and fail far from the cause. It also collects the options that a top level passes in
+// vain, since no request may run that again.
 func (l *exportLoader) collectWarning(level slog.Level, tag, text string) {
+	if what, ok := strings.CutPrefix(text, api.IgnoredPrefix); ok {
+		l.warnings = append(l.warnings, replaceUnprintable(l.loading[1:]+": the engine ignores "+what))
+	}
 	if tag == "js" && level >= slog.LevelWarn {
 		text, _, _ = strings.Cut(text, "\n")
 		l.warnings = append(l.warnings, replaceUnprintable(text))
@@ -164,6 +170,7 @@ func (l *exportLoader) loadExports(ctx context.Context,
 	l.loading = entry.name
 	host := &api.Host{
 		Tx: tx, Access: api.AppRW, Log: l.collectWarning, WebGlobals: entry.webGlobals,
+		WarnsOfIgnored: true,
 	}
 	if entry.index {
 		host.Index = api.Offline{}

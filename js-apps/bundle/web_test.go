@@ -47,6 +47,11 @@ func TestToolsSayWhenAnAppNeedsWebGlobals(t *testing.T) {
 		{"", `(own) => own.atob(new URLPattern())`, ""},
 		{withWeb, `new URL("a:")`, ""},
 		{withoutWeb, hidden, ""},
+		{"", `(d) => d.toLocaleTimeString("en-GB", {timeZone: "UTC"})`, "lib.js gives toLocaleTimeString a locale"},
+		{withoutWeb, `(a, f) => a.localeCompare(f(a), "de")`, "gives localeCompare"},
+		{"", `(a, f) => [a.localeCompare(f(1, 2)), a.toLocaleString( ), 1]`, ""},
+		{withWeb, `(d) => d.toLocaleString("en-GB")`, ""},
+		{withWeb, `new Intl.DateTimeFormat("de")`, "m.js: the engine ignores the locale de"},
 	} {
 		b := fixture.Must(bundle.Read(webApp(c[0], "", c[1])))(t)
 		warned := strings.Join(fixture.Must(b.CheckHandlers(t.Context()))(t), "\n")

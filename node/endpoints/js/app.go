@@ -35,7 +35,8 @@ type Config struct {
 	Restrict func(table string) api.Restriction
 	// Overrides returns endpoints that win over stored ones on the same path; nil for none.
 	Overrides func(c *frontend.Context) []frontend.Endpoint
-	// Trace records in Context.Trace what each call did; for development.
+	// Trace records in Context.Trace what each call did, and logs the options that it ignored; for
+	// development.
 	Trace bool
 	// Clock is that of Date; nil for the machine's.
 	Clock func() time.Time

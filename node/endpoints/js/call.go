@@ -34,6 +34,7 @@ func modeAccess(m frontend.Mode) api.Access {
 func (a *App) ProvideServices(h *api.Host) {
 	h.Consensus, h.SNP = a.cfg.Consensus, a.cfg.SNP
 	h.Clock, h.Restrict = a.cfg.Clock, a.cfg.Restrict
+	h.WarnsOfIgnored = a.cfg.Trace
 	if a.cfg.Historical != nil {
 		h.Historical = rangeView{a.cfg.Historical}
 	}

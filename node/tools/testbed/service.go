@@ -107,7 +107,7 @@ func (s *Service) newActor(c Config) (frontend.Actor, error) {
 	}
 	if c.Native == nil {
 		h.Models = &models.Service{} // it finds no model on the ledger
-		scripts := js.New(js.Config{Host: h, Apps: s.apps, Clock: s.Now})
+		scripts := js.New(js.Config{Host: h, Apps: s.apps, Clock: s.Now, Trace: true})
 		return frontend.Actor{Name: "app", Dynamic: scripts}, nil
 	}
 	a, err := c.Native(h)

@@ -118,3 +118,12 @@ func TestJobsOutliveUpdates(t *testing.T) {
 		fixture.Equal(t, r.Passed, true, r)
 	}
 }
+
+func TestATestShowsTheOptionsThatTheAppPassesInVain(t *testing.T) {
+	dir := t.TempDir()
+	fixture.Check(t, os.CopyFS(dir, os.DirFS("testdata/cutoff")))
+	fixture.Write(t, filepath.Join(dir, "test/jobs.test.js"), header+
+		`test("", (s) => s.anonymous.call("POST", "/app/eval", {body: "1e6.toLocaleString('de')"}))`)
+	fixture.SlicesEqual(t, runAll(t, fixture.Must(load(t, dir))(t))[0].Output,
+		[]string{"warning: the engine ignores the locale and options of Number's toLocaleString"})
+}

@@ -36,7 +36,7 @@ function compile(dir) {
   return program;
 }
 
-/** Values that no global leads to, and a use that the editor must refuse. */
+/** Values that no global leads to, and uses that the editor must refuse. */
 const probe = `
 declare const request: ccf.Request<ccf.CertCaller>;
 globalThis;
@@ -44,6 +44,16 @@ request;
 ccf.kv.table;
 // @ts-expect-error
 const collator = new Intl.Collator();
+// @ts-expect-error
+const amount = (1).toLocaleString("en-US", { minimumFractionDigits: 2 });
+// @ts-expect-error
+const large = 1n.toLocaleString("en-US", { useGrouping: true });
+// @ts-expect-error
+const order = "a".localeCompare("b", "en-US", { numeric: true });
+// @ts-expect-error
+const period = new Date().toLocaleString("en-US", { dayPeriod: "long" });
+const hour = new Date().toLocaleTimeString("en-GB", { timeZone: "Europe/Zurich", hourCycle: "h23" });
+const parts = new Intl.DateTimeFormat("en-GB", { timeZone: "Europe/Zurich" }).formatToParts(0);
 export {};`;
 
 /**

@@ -19,11 +19,18 @@ var (
 // nodeDigest is the SHA-256 of what generate(1, 200) returns in Node.js 20.20.2.
 const nodeDigest = "3ba2ff44dbbbccc24bb9be33d211512718365c9662e13be9a9a5914b5a1924b8"
 
-func TestGlobalsAgreeWithNode(t *testing.T) {
+// datesDigest is the same for dates.mjs.
+const datesDigest = "7e9df9ed7fb4ff9eb8963b9c802f498c641c0032496f476794f681608c19fcc7"
+
+func TestGlobalsAgreeWithNode(t *testing.T) { compareWithNode(t, "generated.mjs", nodeDigest) }
+
+func TestDatesAgreeWithNode(t *testing.T) { compareWithNode(t, "dates.mjs", datesDigest) }
+
+func compareWithNode(t *testing.T, file, digest string) {
 	r := newRig(t)
-	source := string(fixture.File(t, "testdata/generated.mjs"))
+	source := string(fixture.File(t, "testdata", file))
 	got := r.run(source, "return generate(1, 200)")
-	if fmt.Sprintf("%x", sha256.Sum256([]byte(got))) != nodeDigest {
+	if fmt.Sprintf("%x", sha256.Sum256([]byte(got))) != digest {
 		t.Errorf("the results are not those of Node.js: -node-rounds 200 shows which. %.200s", got)
 	}
 	if *nodeRounds == 0 {

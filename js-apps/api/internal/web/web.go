@@ -27,6 +27,8 @@ var (
 	encodingSource string
 	//go:embed js/exception.js
 	exceptionSource string
+	//go:embed js/intl.js
+	intlSource string
 	//go:embed js/params.js
 	paramsSource string
 	//go:embed js/url.js
@@ -36,7 +38,7 @@ var (
 var sources = map[string]string{
 	"install": installSource, "base64": base64Source, "clone": cloneSource,
 	"console": consoleSource, "crypto": cryptoSource, "encoding": encodingSource,
-	"exception": exceptionSource, "params": paramsSource, "url": urlSource,
+	"exception": exceptionSource, "intl": intlSource, "params": paramsSource, "url": urlSource,
 }
 
 // modulePrefix has no slash in front, so no application can import a module or take its name.

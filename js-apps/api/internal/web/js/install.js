@@ -12,6 +12,8 @@
  * @property {(view: ArrayBufferView) => boolean} fillRandom refuses more than 64 KiB
  * @property {(value: unknown) => string | undefined} className
  * @property {(view: ArrayBufferView) => boolean} tracksLength
+ * @property {(name: string, time: number) => [name: string, offsetSeconds: number] | null} lookUpZone
+ * @property {(what: string) => void} ignore warns a developer of an argument without effect
  */
 /** @typedef {[text: string, read: number, valid: boolean]} Decoded */
 /** @typedef {Natives & typeof shared} Host */
@@ -73,16 +75,54 @@ export function install(natives) {
   defineGlobal("console", "console", false);
   defineGlobal("crypto", "crypto", true);
   defineGlobal("structuredClone", "clone", true);
+  installLocales();
 }
 
-/** @param {string} name @param {string} module @param {boolean} enumerable */
-function defineGlobal(name, module, enumerable) {
-  Object.defineProperty(globalThis, name, {
+function installLocales() {
+  // By this mark, ownglobal.go tells our Intl from one of the application.
+  const Intl = Object.defineProperty({}, "concordat:own", { value: true });
+  defineGlobal("DateTimeFormat", "intl", false, Intl);
+  Object.defineProperty(globalThis, "Intl", { value: Intl, writable: true, configurable: true });
+  for (const name of ["toLocaleString", "toLocaleDateString", "toLocaleTimeString"]) {
+    onLocale(Date, name, 0, (...args) => host.require("intl").formatDate(name, ...args));
+  }
+  for (const type of [Number, BigInt, Array, Object.getPrototypeOf(Int8Array)]) {
+    onLocale(type, "toLocaleString", 0);
+  }
+  onLocale(String, "toLocaleLowerCase", 0);
+  onLocale(String, "toLocaleUpperCase", 0);
+  onLocale(String, "localeCompare", 1);
+}
+
+/**
+ * Wraps a method of the engine, which ignores a locale and options. If a call has either, handle
+ * gets it first. Without handle, the developer is warned.
+ * @param {{prototype: any, name: string}} type @param {string} name
+ * @param {number} at the position of the locale among the arguments
+ * @param {(self: unknown, locales: unknown, options: unknown) => unknown} [handle]
+ */
+function onLocale(type, name, at, handle) {
+  const original = type.prototype[name];
+  const answer = handle ?? (() => host.ignore(`the locale and options of ${type.name}'s ${name}`));
+  const { [name]: value } = {
+    /** @param {unknown[]} args */
+    [name](...args) {
+      const isPlain = args[at] === undefined && args[at + 1] === undefined;
+      const result = isPlain ? undefined : answer(this, args[at], args[at + 1]);
+      return result ?? original.apply(this, args);
+    },
+  };
+  Object.defineProperty(type.prototype, name, { value, writable: true, configurable: true });
+}
+
+/** @param {string} name @param {string} module @param {boolean} enumerable @param {object} on */
+function defineGlobal(name, module, enumerable, on = globalThis) {
+  Object.defineProperty(on, name, {
     configurable: true,
     enumerable,
     get: () => host.require(module)[name],
     set(value) {
-      Object.defineProperty(globalThis, name, { value, writable: true });
+      Object.defineProperty(on, name, { value, writable: true });
     },
   });
 }
