@@ -62,6 +62,9 @@ var all = []Feature{
 	{"org_cert", "0.5.0", endpointsWith("authn_policies", hasText("org_cert"))},
 	{"organisation_events", "0.5.0", endpointsWith("serve_events", hasText("organisation"))},
 	{"provable_events", "0.5.0", endpointHas("serve_events", "provable")},
+	{"recurring", "0.5.0", endpointHas("recurring")},
+	{"concordat.jobs", "0.5.0", rowContains(tables.ModulesTable, "concordat.jobs")},
+	{"time_zones", "0.5.0", usesTimeZones},
 }
 
 // Used returns the names of the features that a state uses.
@@ -114,6 +117,12 @@ func endpointsWith(property string, matches func(jsondoc.Value) bool) func(*kv.T
 		v, found := endpoint.Lookup(property)
 		return found && matches(v)
 	})
+}
+
+// usesTimeZones finds an app that an earlier node would give UTC, or no Intl.
+func usesTimeZones(tx *kv.Tx) bool {
+	return endpointHas("web_globals")(tx) &&
+		rowContains(tables.ModulesTable, "timeZone", "DateTimeFormat")(tx)
 }
 
 // hasText matches a value that is this text, or has it at any depth.

@@ -167,6 +167,7 @@ func (c *stateComparison) runChecks() []Warning {
 	c.checkPlatforms()
 	c.checkLeaversCallers()
 	c.checkEndpoints()
+	c.checkJobs()
 	c.checkBuiltinApp()
 	c.checkModels()
 	c.checkExceptions()
