@@ -81,6 +81,8 @@ type callState struct {
 	memory       hostMemory
 	// bytes that console printed, or would have printed once the limit was reached
 	loggedBytes int
+	// ignored has the warnings about options that were logged so far.
+	ignored []string
 	// inferDeadline is when the inferences of the call must have ended; zero before the first.
 	inferDeadline time.Time
 	// lastHistorical is the historical state that was used last.
@@ -193,6 +195,8 @@ type Caller struct {
 	Cert string
 	// Account outlasts the credential; "" for none. An all_of list has one too.
 	Account string
+	// Organisation and Subject are set by org_cert, and by an all_of list with it.
+	Organisation, Subject string
 	// COSEContent is the payload of a user_cose_sign1 envelope.
 	COSEContent []byte
 	// JWT is set by the jwt policy.

@@ -28,6 +28,7 @@ func (b *Bundle) CheckHandlers(ctx context.Context) (warnings []string, err erro
 	warnings = CheckProperties(b.Metadata)
 	l := newLoader(b)
 	defer l.close()
+	searchedForLocales := map[string]bool{}
 	for _, route := range slices.Sorted(maps.Keys(metadata.Endpoints)) {
 		for _, verb := range slices.Sorted(maps.Keys(metadata.Endpoints[route])) {
 			h := metadata.Endpoints[route][verb]
@@ -40,6 +41,7 @@ func (b *Bundle) CheckHandlers(ctx context.Context) (warnings []string, err erro
 			if advice := l.adviseWebGlobals(h); advice != "" {
 				warnings = append(warnings, where+": "+advice)
 			}
+			warnings = append(warnings, l.adviseLocales(h, searchedForLocales)...)
 			if !ok {
 				continue
 			}
@@ -62,7 +64,7 @@ type handlerRef struct {
 	Await    bool   `json:"await_promise"`
 	// WebGlobals is nil if the endpoint does not say.
 	WebGlobals *bool `json:"web_globals"`
-	// ServeEvents implies Await if it is true.
+	// ServeEvents implies Await if it is switched on.
 	ServeEvents json.RawMessage `json:"serve_events"`
 	Indexed     json.RawMessage `json:"indexed_maps"`
 	Models      json.RawMessage `json:"models"`
@@ -88,7 +90,7 @@ func (h *handlerRef) checkExported(exports map[string]api.Export) (warning strin
 			h.Function, replaceUnprintable(strings.Join(slices.Sorted(maps.Keys(exports)), ", ")))
 	case kind == api.NoFunction:
 		return "", fmt.Errorf("js_function %q of %s is not a function", h.Function, module)
-	case kind == api.AsyncFunction && !h.Await && string(h.ServeEvents) != "true":
+	case kind == api.AsyncFunction && !h.Await && !switchesEventsOn(h.ServeEvents):
 		return fmt.Sprintf(`js_function %q of %s is async, and the endpoint does not wait for it: the answer is empty, and what follows its first await never runs. Add "await_promise": true`, h.Function, module), nil
 	}
 	return "", nil
@@ -118,8 +120,12 @@ type exportLoader struct {
 }
 
 // collectWarning collects a node's log lines about a module that threw. Its functions are still
-// called, and fail far from the cause.
+// called, and fail far from the cause. It also collects the options that a top level passes in
+// vain, since no request may run that again.
 func (l *exportLoader) collectWarning(level slog.Level, tag, text string) {
+	if what, ok := strings.CutPrefix(text, api.IgnoredPrefix); ok {
+		l.warnings = append(l.warnings, replaceUnprintable(l.loading[1:]+": the engine ignores "+what))
+	}
 	if tag == "js" && level >= slog.LevelWarn {
 		text, _, _ = strings.Cut(text, "\n")
 		l.warnings = append(l.warnings, replaceUnprintable(text))
@@ -164,6 +170,7 @@ func (l *exportLoader) loadExports(ctx context.Context,
 	l.loading = entry.name
 	host := &api.Host{
 		Tx: tx, Access: api.AppRW, Log: l.collectWarning, WebGlobals: entry.webGlobals,
+		WarnsOfIgnored: true,
 	}
 	if entry.index {
 		host.Index = api.Offline{}

@@ -22,7 +22,8 @@ var (
 	verbs = []string{"DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT"}
 	// policies that app.json may name.
 	policies = []string{
-		"any_cert", "jwt", "member_cert", "no_auth", "scheduler", "user_cert", "user_cose_sign1",
+		"any_cert", "jwt", "member_cert", "no_auth", "org_cert", "scheduler", "user_cert",
+		"user_cose_sign1",
 	}
 )
 
@@ -63,6 +64,9 @@ func validateBundle(b *Bundle) error {
 				return fmt.Errorf("%s: %w", where, err)
 			}
 			if _, err := ServesEvents(verb, metadata.Endpoints[route][verb]); err != nil {
+				return fmt.Errorf("%s: %w", where, err)
+			}
+			if _, err := ParseRecurring(verb, route, metadata.Endpoints[route][verb]); err != nil {
 				return fmt.Errorf("%s: %w", where, err)
 			}
 			if err := validateEndpoint(metadata.Endpoints[route][verb], names); err != nil {
@@ -204,7 +208,7 @@ var propertyRules = []propertyRule{
 	{"openapi_hidden", true, "true or false", isBool},
 	{"interpreter_reuse", true, `{"key": "a text"}`, isReuse},
 	{"web_globals", true, "true or false", isBool},
-	{"serve_events", true, "true or false", isBool},
+	{"serve_events", true, `true or false, or "organisation"`, isEventsSwitch},
 	{"signed_target", true, "true or false", isBool},
 	{"await_promise", true, "true or false", isBool},
 	{"decode_query", true, "true or false", isBool},

@@ -70,6 +70,15 @@ func (s *Service) AdvanceTime(d time.Duration) []JobRun {
 	return s.SetTime(s.Now().Add(d))
 }
 
+// Deploy replaces the application with another version, and keeps the state. Each job that has
+// failed then runs at once. It returns those runs.
+func (s *Service) Deploy(build func(*app.App) error) []JobRun {
+	s.t.Helper()
+	runs, err := s.bed.Deploy(testbed.Config{Native: app.Build(build)})
+	s.check(err)
+	return runs
+}
+
 // Caller is a client. It has the fields ID and Account, and for a token Authorization.
 type Caller struct {
 	*testbed.Caller
@@ -89,6 +98,13 @@ func (s *Service) User(name string, data any) *Caller {
 func (s *Service) Member(name string, data any) *Caller {
 	s.t.Helper()
 	return s.wrapCaller(s.bed.Member(name, s.encodeData(data)))
+}
+
+// OrgCaller returns a caller for app.OrgCert, with the subject CN=commonName. The organisation gets
+// an authority. Each call issues a new certificate, as a renewal does.
+func (s *Service) OrgCaller(organisation, commonName string) *Caller {
+	s.t.Helper()
+	return s.wrapCaller(s.bed.OrgCaller(organisation, commonName))
 }
 
 // Token returns the bearer of a token with these claims, and makes the service trust its issuer.

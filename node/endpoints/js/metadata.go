@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"concordat/js-apps/bundle"
+	"concordat/js-apps/jobs"
 	"concordat/node/http/frontend"
 )
 
@@ -41,6 +42,7 @@ type endpointMetadata struct {
 	// IdempotencyKey, Provable and SignedTarget are Concordat's own too.
 	IdempotencyKey json.RawMessage `json:"idempotency_key"`
 	Provable       json.RawMessage `json:"provable"`
+	Events         json.RawMessage `json:"serve_events"`
 	SignedTarget   json.RawMessage `json:"signed_target"`
 }
 
@@ -140,7 +142,7 @@ func (a *App) parseEndpoint(key string, row []byte) (frontend.Endpoint, bool) {
 		Verb: verb, Path: path, Mode: modes[m.Mode], Forwarding: forwardings[m.Forwarding],
 		Redirect: m.redirectStrategy(),
 		Hidden:   m.Hidden, Data: m, Handler: a.handleRequest,
-		SignedTarget: m.demandsSignedTarget(),
+		SignedTarget: m.demandsSignedTarget(), App: a.identifyApp,
 	}
 	if e.Mode == frontend.Historical {
 		e.Handler = a.handleHistorical
@@ -154,7 +156,11 @@ func (a *App) parseEndpoint(key string, row []byte) (frontend.Endpoint, bool) {
 	}
 	if serves {
 		m.Await = []byte("true") // otherwise the promise of a refusal would admit the reader
-		e.ServeEvents()
+		if bundle.IsForOrganisation(m.Events) {
+			e.ServeOrganisationEvents()
+		} else {
+			e.ServeEvents()
+		}
 	}
 	if e.Auth, e.Broken = a.resolvePolicies(m.Policies); e.Broken == nil {
 		m.indexed, e.Broken = bundle.ParseIndexedMaps(m.Indexed)
@@ -168,6 +174,9 @@ func (a *App) parseEndpoint(key string, row []byte) (frontend.Endpoint, bool) {
 	if e.Broken == nil {
 		e.Idempotency, e.Broken = m.parseIdempotency()
 	}
+	if e.Broken == nil {
+		e.Recurs, e.Broken = a.parseRecurring(verb, path, row)
+	}
 	provable, err := bundle.ParseProvable(m.Provable, m.After, m.Mode)
 	if provable {
 		e.ProvenApp = a.identifyApp
@@ -176,6 +185,15 @@ func (a *App) parseEndpoint(key string, row []byte) (frontend.Endpoint, bool) {
 		e.Broken = err
 	}
 	return e, true
+}
+
+// parseRecurring returns nil for an endpoint that does not recur.
+func (a *App) parseRecurring(verb, path string, row []byte) (*jobs.Recurrence, error) {
+	r, err := bundle.ParseRecurring(verb, path, row)
+	if r != nil && a.cfg.Restrict != nil {
+		return nil, errors.New("a custom endpoint cannot schedule: remove recurring")
+	}
+	return r, err
 }
 
 // parseIdempotency returns nil for an endpoint that runs repeated requests again.
