@@ -128,7 +128,7 @@ func (q *jobsQuery) parse(i *runtime.Isolate, options runtime.Value) (ok bool) {
 		i.Throw(runtime.TypeError, "The options must be a plain object with the strings prefix and after, and a whole limit of 1 or more")
 		return false
 	}
-	if !options.IsPlain(i.Retained(objectProtoIndex)) && !options.IsPlain(runtime.Null) {
+	if !i.IsPlain(options, i.Retained(objectProtoIndex)) && !i.IsPlain(options, runtime.Null) {
 		return refuse()
 	}
 	ok = true
