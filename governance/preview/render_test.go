@@ -35,7 +35,7 @@ func TestOmittedRowsAreCounted(t *testing.T) {
 	r := new(dryRun)
 	row := r.diffRow(tables.ModulesTable, rowWrite{value: []byte(strings.Repeat("a\n", 100))}, nil,
 		false)
-	row.truncateToFit(rowBytes + 30*(lineBytes+len("+a")))
+	row.truncateToFit(rowBytes + len(row.Key) + 30*(lineBytes+len("+a")))
 	huge := r.diffRow("t", rowWrite{value: make([]byte, maxValue+1)}, nil, false)
 	result := Result{
 		Warnings: []Warning{{Code: "Other"}}, Changes: []TableChanges{{Rows: []Row{row, huge}}},
