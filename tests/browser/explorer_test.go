@@ -132,7 +132,7 @@ func TestAPublishedLedger(t *testing.T) {
 	p.press("Transactions")
 	p.waitText("folded")
 	p.typeInto("Table", "records")
-	p.typeInto("From", "2020-03") // which leaves the other field
+	p.focus("Show signatures") // which leaves the field
 	p.waitText("Private tables are encrypted")
 
 	fixture.Check(t, os.Remove(filepath.Join(dir, "engine/engine.wasm.gz")))

@@ -100,7 +100,8 @@ func FuzzParseFloor(f *testing.F) {
 	f.Add([]byte(dataStart + filed + dataEnd))
 	f.Fuzz(func(t *testing.T, content []byte) {
 		if floor := parseFloor(content); floor != nil {
-			again := filedReport{format, true, SignedRoot{floor.LastSigned.String(), floor.Root.Hex()}}
+			root := SignedRoot{floor.LastSigned.String(), floor.Root.Hex()}
+			again := filedReport{format, true, root}
 			fixture.DeepEqual(t, parseFloor(fixture.Encode(t, again)), floor)
 		}
 	})

@@ -43,7 +43,7 @@ func (f *showFlags) auditOptions(keys credential.Reader) (audit.Options, error) 
 	return v.auditOptions(keys)
 }
 
-// auditEntries audits a ledger, of which the entries from one seqno to another are read again.
+// auditEntries audits a ledger. The caller then reads the entries of the range again.
 func (a *app) auditEntries(f *showFlags, keys credential.Reader, dirs []string, from,
 	to ledger.Seqno) (*entryAudit, error) {
 	o, err := f.auditOptions(keys)
