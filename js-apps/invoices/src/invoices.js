@@ -7,6 +7,7 @@
  * @typedef {object} Pledge
  * @property {string} bank its account, which outlasts its certificates
  * @property {"reserved" | "financed"} status
+ * @property {string} [job] the id of the job that ends a reservation
  */
 
 const MAX_RESERVATION_SECONDS = 7 * 24 * 3600;
@@ -29,7 +30,9 @@ export function finance(request) {
   if (held && (held.bank !== bank || held.status === "financed")) {
     return refuse(invoice, held, bank);
   }
+  if (held?.job) concordat.jobs.cancel(held.job);
   writePledge(invoice, { bank, status: "financed" });
+  countFinanced(bank);
   return { body: { invoice, status: "financed", at: isoTime(concordat.now()) } };
 }
 
@@ -43,9 +46,9 @@ export function reserve(request) {
   const held = readPledge(invoice);
   if (held) return refuse(invoice, held, bank);
 
-  writePledge(invoice, { bank, status: "reserved" });
   const until = concordat.now() + seconds * 1000;
-  concordat.schedule(until, "/expire", { invoice });
+  const job = concordat.schedule(until, "/expire", { invoice });
+  writePledge(invoice, { bank, status: "reserved", job });
   return { body: { invoice, status: "reserved", until: isoTime(until) } };
 }
 
@@ -60,6 +63,17 @@ export function expire(request) {
     ccf.kv["pledges"].delete(ccf.strToBuf(invoice));
     concordat.events.emit(held.bank, { type: "expired", invoice });
   }
+  return { statusCode: 204 };
+}
+
+/** Tells each bank how many invoices it has financed since the last cut-off, if any. */
+export function cutOff() {
+  const counts = ccf.kv["unreported"];
+  counts.forEach((count, bank) => {
+    const financed = ccf.bufToJsonCompatible(count);
+    concordat.events.emit(ccf.bufToStr(bank), { type: "statement", financed });
+  });
+  counts.clear();
   return { statusCode: 204 };
 }
 
@@ -86,6 +100,13 @@ function refuse(invoice, held, bank) {
     ccf.rpc.setApplyWrites(true); // A 409 would discard the event.
   }
   return failure(409, "DuplicateInvoice", `${invoice} is already ${held.status}.`);
+}
+
+/** @param {string} bank */
+function countFinanced(bank) {
+  const [counts, key] = [ccf.kv["unreported"], ccf.strToBuf(bank)];
+  const row = counts.get(key);
+  counts.set(key, ccf.jsonCompatibleToBuf((row ? ccf.bufToJsonCompatible(row) : 0) + 1));
 }
 
 /** @param {string} invoice @returns {Pledge | undefined} */

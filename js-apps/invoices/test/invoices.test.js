@@ -96,14 +96,34 @@ test("a reservation holds until it expires", (service) => {
   assert.equal(south.call("POST", `${PATH}/finance`).status, 200);
 });
 
-test("financing outlasts the reservation", (service) => {
+test("financing cancels the end of the reservation", (service) => {
   const north = service.user("north");
   north.call("POST", `${PATH}/reserve`, forAMinute);
   north.call("POST", `${PATH}/finance`);
-  const [job] = service.advanceTime(60_000);
-  assert.ok(job.done);
+  assert.deepEqual(service.advanceTime(60_000), []);
   assert.equal(north.call("GET", PATH).json().status, "financed");
   assert.deepEqual(north.events(), []);
+});
+
+test("a reservation ends after an update of the app", (service) => {
+  const north = service.user("north");
+  north.call("POST", `${PATH}/reserve`, forAMinute);
+  service.deploy(".");
+  service.advanceTime(60_000);
+  assert.deepEqual(north.events(), [{ type: "expired", invoice }]);
+});
+
+test("a statement comes once at 16:00 in Zurich, also when the clocks change", (service) => {
+  const north = service.user("north");
+  const hour = 3_600_000;
+  for (const cutOff of ["2026-03-29T14:00:00Z", "2026-10-25T15:00:00Z"].map(Date.parse)) {
+    service.setTime(cutOff - 20 * hour);
+    for (const letter of "ab") north.call("POST", `${PATH}${cutOff}${letter}/finance`);
+    assert.equal(service.setTime(cutOff - 1).length, 0);
+    assert.equal(service.setTime(cutOff).length, 1);
+    assert.equal(service.advanceTime(20 * hour).length, 0);
+    assert.deepEqual(north.events(), [{ type: "statement", financed: 2 }]);
+  }
 });
 
 test("bad input and the wrong callers are refused", (service) => {
