@@ -60,7 +60,7 @@ func checkOverlap(tx *kv.Tx, table string, value []byte, now time.Time) error {
 	return nil
 }
 
-// checkOrgAuthority refuses an authority that admits nobody, or could be taken for another.
+// checkOrgAuthority refuses an authority that admits no caller, or could be taken for another.
 func checkOrgAuthority(tx *kv.Tx, table, name string, now time.Time) error {
 	if table != tables.OrgAuthoritiesTable {
 		return nil

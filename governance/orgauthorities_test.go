@@ -21,6 +21,7 @@ func TestMembersVoteForAnOrganisationsAuthority(t *testing.T) {
 
 	leave := actionJSON("remove_member", object{"member_id": w.id("carol")})
 	fixture.Equal(t, slices.Contains(warningCodes(w.previewNow(leave)), "CallersStay"), true)
-	fixture.Equal(t, slices.Contains(warningCodes(w.previewNow(leave, remove)), "CallersStay"), false)
+	both := w.previewNow(leave, remove)
+	fixture.Equal(t, slices.Contains(warningCodes(both), "CallersStay"), false)
 	w.acceptActions(remove, set("south"))
 }

@@ -18,7 +18,8 @@ func (x *entryCheck) checkRevocations() {
 		if !x.decodeRow(tables.RevocationsTable, r.key, r.after, &row) {
 			continue
 		}
-		v, err := orgcert.VerifyRevocation(x.tx, r.key, []byte(row.Request), time.Unix(row.CheckedAt, 0))
+		v, err := orgcert.VerifyRevocation(x.tx, r.key, []byte(row.Request),
+			time.Unix(row.CheckedAt, 0))
 		if err != nil {
 			x.addDiscrepancy("a revocation by organisation %.40s is recorded, but %v", r.key, err)
 			continue

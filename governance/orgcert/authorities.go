@@ -43,7 +43,9 @@ func Read(tx *kv.Tx) *Authorities {
 		certs, _ := parseAuthority(name, text) // a row that CheckVote would refuse admits nobody
 		for _, cert := range certs {
 			a.voted = append(a.voted, votedCert{cert, name})
-			issuedIt := func(c *x509.Certificate) bool { return !haveOneKey(c, cert) && hasIssued(c, cert) }
+			issuedIt := func(c *x509.Certificate) bool {
+				return !haveOneKey(c, cert) && hasIssued(c, cert)
+			}
 			if slices.ContainsFunc(certs, issuedIt) {
 				a.intermediates.AddCert(cert)
 			} else {

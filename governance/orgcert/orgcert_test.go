@@ -111,7 +111,8 @@ func TestAnAccountOutlastsCertificatesAndRoots(t *testing.T) {
 	fixture.Equal(t, first.Account, "org:north:a35d1e6ae73ad7dec4b8b882e82d91168a215071c33fd1d8f87e036674d42820")
 	renewed := pki.Client(t, "", next, func(c *x509.Certificate) {
 		c.Subject.ExtraNames = []pkix.AttributeTypeAndValue{{
-			Type: []int{2, 5, 4, 3}, Value: asn1.RawValue{Tag: asn1.TagUTF8String, Bytes: []byte("pay")},
+			Type:  []int{2, 5, 4, 3},
+			Value: asn1.RawValue{Tag: asn1.TagUTF8String, Bytes: []byte("pay")},
 		}}
 	})
 	w.refuses("no chain leads", renewed)
@@ -294,7 +295,8 @@ func FuzzRevocation(f *testing.F) {
 		if err != nil {
 			return
 		}
-		fixture.SlicesEqual(t, r.Keys, []string{revocationKey(issuer.Cert, w.south.Cert.SerialNumber)})
+		fixture.SlicesEqual(t, r.Keys,
+			[]string{revocationKey(issuer.Cert, w.south.Cert.SerialNumber)})
 		fixture.Equal(t, strings.Count(r.Row.Request, "BEGIN"), 2)
 		again, err := VerifyRevocation(tx, "north", []byte(r.Row.Request), now)
 		fixture.Check(t, err)

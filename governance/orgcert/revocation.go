@@ -159,7 +159,7 @@ func listNewKeys(tx *kv.Tx, issuer *x509.Certificate, list *x509.RevocationList)
 	var added []string
 	for _, entry := range list.RevokedCertificateEntries {
 		// Such an extension can make the entry one about another issuer's certificate.
-		if slices.ContainsFunc(entry.Extensions, func(e pkix.Extension) bool { return e.Critical }) {
+		if slices.ContainsFunc(entry.Extensions, isCritical) {
 			return nil, errors.New("an entry has a critical extension: send a direct list of the issuer")
 		}
 		if entry.SerialNumber.BitLen() > maxSerialBits {
@@ -176,6 +176,8 @@ func listNewKeys(tx *kv.Tx, issuer *x509.Certificate, list *x509.RevocationList)
 	slices.Sort(added)
 	return slices.Compact(added), nil
 }
+
+func isCritical(e pkix.Extension) bool { return e.Critical }
 
 var errLongSerial = fmt.Errorf("a serial number has more than %d bits", maxSerialBits)
 

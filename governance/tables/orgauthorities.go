@@ -4,8 +4,8 @@ package tables
 const (
 	// OrgAuthoritiesTable has, by an organisation's name, the certificates of its authority in PEM.
 	OrgAuthoritiesTable = "public:ccf.gov.organisations.authorities"
-	// RevokedCertsTable has a key for each certificate that its issuer has revoked. The value is the
-	// organisation's name. No row is ever removed.
+	// RevokedCertsTable has a key for each certificate that its issuer has revoked. The value is
+	// the organisation's name. No row is ever removed.
 	RevokedCertsTable = internal + "concordat.revoked_certs"
 	// RevocationsTable has, by an organisation's name, its latest request that revoked any.
 	RevocationsTable = internal + "concordat.revocations"

@@ -9,8 +9,8 @@ declare module "concordat:test" {
     user(name: string, data?: unknown): Caller;
     member(name: string, data?: unknown): Caller;
     /**
-     * A caller for `org_cert`, with the subject `CN=commonName`. The organisation gets an authority.
-     * Each call issues a new certificate, as a renewal does.
+     * A caller for `org_cert`, with the subject `CN=commonName`. The organisation gets an
+     * authority. Each call issues a new certificate, as a renewal does.
      */
     orgCaller(organisation: string, commonName: string): Caller;
     /**

@@ -55,8 +55,8 @@ type Claims struct {
 	Wrote bool
 	// Time is that of the transaction, in milliseconds since 1970. Claims of 0.4.0 have 0.
 	Time int64
-	// Event is set if the claims are about an event, and no answer. App has then emitted it at Time,
-	// Response names its value, and all else but Salt is zero.
+	// Event is set if the claims are about an event, and no answer. App has then emitted it at
+	// Time, Response names its value, and all else but Salt is zero.
 	Event *Event
 }
 

@@ -74,7 +74,8 @@ func TestEventVectors(t *testing.T) {
 	for _, v := range []vectors{stored, makeEventVectors(t)} {
 		fixture.Equal(t, len(v.Proofs), 14)
 		for _, c := range v.Proofs {
-			err := verifyFile([]byte(c.File), v.Certificates[c.Trust], receipt.Options{Claims: c.Claims})
+			err := verifyFile([]byte(c.File), v.Certificates[c.Trust],
+				receipt.Options{Claims: c.Claims})
 			fixture.FailsOrNoError(t, err, c.Why, c.Name)
 		}
 		for i, want := range []*answer.Event{&vectorEvent, nil} {

@@ -70,7 +70,8 @@ func issueChain(names ...string) (chain tls.Certificate, err error) {
 			return chain, err
 		}
 		template := &x509.Certificate{
-			Subject: pkix.Name{CommonName: name}, IsCA: i < len(names)-1, BasicConstraintsValid: true,
+			Subject: pkix.Name{CommonName: name},
+			IsCA:    i < len(names)-1, BasicConstraintsValid: true,
 			NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0),
 			ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 		}

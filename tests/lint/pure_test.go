@@ -26,7 +26,7 @@ var pure = []string{
 	"consensus/core", "consensus/health",
 	"governance", "governance/auth", "governance/preview", "governance/snpfloor",
 	"governance/tables", "governance/jwtkeys", "governance/certs",
-	"governance/action", "governance/electorate", "governance/organisation",
+	"governance/action", "governance/electorate", "governance/organisation", "governance/orgcert",
 	"ledger/base/diff", "ledger/didx509", "ledger/scitt",
 	"js-apps/onnx/protocol", "node/attest/dcap", "node/attest/snp",
 	"js-apps/onnx", "js-apps/onnx/tensor", "js-apps/onnx/internal/file", "js-apps/onnx/internal/op",

@@ -81,7 +81,8 @@ func (p *orgPolicy) authenticateChain(c *frontend.Context) (*frontend.Identity, 
 
 func (p *orgPolicy) findVerdict(c *frontend.Context) *orgVerdict {
 	tx, now := c.Tx(), p.now()
-	version, cacheable := readTablesVersion(tx, tables.OrgAuthoritiesTable, tables.RevokedCertsTable)
+	version, cacheable := readTablesVersion(tx,
+		tables.OrgAuthoritiesTable, tables.RevokedCertsTable)
 	if v, _ := c.Session.Caller.(*orgVerdict); cacheable && v.holds(version, now) {
 		return v
 	}

@@ -37,7 +37,7 @@ func (c *Context) peerToForward() []byte {
 	return b
 }
 
-// newForwardedSession undoes peerToForward. A damaged list gives certificates that nobody can read.
+// newForwardedSession undoes peerToForward. A damaged list gives unreadable certificates.
 func newForwardedSession(peer []byte) *server.Session {
 	s := server.NewSession(forwardedInterface, "", peer)
 	if len(peer) == 0 || peer[0] != chainMark {

@@ -27,8 +27,9 @@ func (s *Service) OrgCaller(organisation, commonName string) (*Caller, error) {
 		return nil, err
 	}
 	return &Caller{
-		ID: keys.CertID(client.Cert.Raw), Account: orgcert.Account(organisation, client.Cert.Subject),
-		key: client.Key, certDER: client.Cert.Raw,
+		ID:      keys.CertID(client.Cert.Raw),
+		Account: orgcert.Account(organisation, client.Cert.Subject),
+		key:     client.Key, certDER: client.Cert.Raw,
 	}, nil
 }
 
@@ -45,7 +46,8 @@ func (s *Service) ensureAuthority(name string) (*keys.Issuer, error) {
 		return nil, err
 	}
 	err = s.Update(func(tx *kv.Tx) error {
-		if err := tables.OrgAuthorities.Put(tx, name, string(keys.CertPEM(root.Cert.Raw))); err != nil {
+		text := string(keys.CertPEM(root.Cert.Raw))
+		if err := tables.OrgAuthorities.Put(tx, name, text); err != nil {
 			return err
 		}
 		return orgcert.CheckVote(tx, name, s.Now())

@@ -122,7 +122,8 @@ func testRenewalUnderLoad(s *service.Service) {
 	defer cancel()
 	for e, err := range renewed.Events(ctx, "/app/events", "") {
 		fixture.Check(s, err)
-		if verify(renewed.Read(ctx, "/app/events?event="+e.Cursor, client.WithProof())).Claims.Event.TxID == refused {
+		proven := verify(renewed.Read(ctx, "/app/events?event="+e.Cursor, client.WithProof()))
+		if proven.Claims.Event.TxID == refused {
 			return
 		}
 	}
