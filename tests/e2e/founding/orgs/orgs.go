@@ -248,7 +248,7 @@ func (o *Org) StartNodeWith(start func(*exec.Cmd) error) { o.Node = o.startWith(
 // loading is held while an enclave is loaded, which keeps a core busy for seconds.
 var loading sync.Mutex
 
-// StartEnclave runs a node's line with `ego run`, and waits until the node has started.
+// StartEnclave runs a line that starts an enclave, and waits until the node has started.
 func (o *Org) StartEnclave(line string) {
 	o.t.Helper()
 	loading.Lock()
@@ -260,9 +260,13 @@ func (o *Org) StartEnclave(line string) {
 // StartFollower runs the follower's line, for the first boot or a later one.
 func (o *Org) StartFollower() { o.Follower = o.Start(followerLine) }
 
-// StartUp runs `concordat up`, which is then both Node and Follower.
+// StartUp runs `concordat up`, which is then both Node and Follower. It waits for an enclave.
 func (o *Org) StartUp() {
-	o.Node = o.Start(upLine)
+	if _, err := os.Stat(o.Path("concordat-enclave")); err == nil {
+		o.StartEnclave(upLine)
+	} else {
+		o.Node = o.Start(upLine)
+	}
 	o.Follower = o.Node
 }
 
