@@ -25,6 +25,8 @@ func TestUseFollowsFromTheTables(t *testing.T) {
 		{tables.EndpointsTable, `{"provable":false,"openapi":{"signed_target":true}}`, ""},
 		{tables.EndpointsTable, `not JSON`, ""},
 		{tables.EndpointsTable, `{"signed_target":true,"provable":true}`, "provable signed_target"},
+		{tables.EndpointsTable, `{"recurring":{"cron":"* * * * *"}}`, "recurring"},
+		{tables.ModulesTable, `concordat.jobs.list({timeZone})`, "concordat.jobs"},
 		{tables.EndpointsTable, `{"idempotency_key":["x"],"serve_events":true}`, "idempotency_key serve_events"},
 		{tables.EndpointsTable, `{"authn_policies":["jwt","scheduler"]}`, "scheduler"},
 		{tables.ModulesTable, `r.caller?.account + concordat.now()`, "caller.account concordat.now"},

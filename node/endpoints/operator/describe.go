@@ -280,6 +280,7 @@ var timeSchema = object(schemaMembers{
 		"node_id": hash, "clock": count, "drift_seconds": map[string]any{"type": "integer"},
 	})),
 	"jobs": object(schemaMembers{
-		"failing": count, "failing_routes?": list(text), "overdue_seconds": count,
+		"failing": count, "failing_routes?": list(text), "removed_routes?": list(text),
+		"overdue_seconds": count,
 	}),
 })
