@@ -20,7 +20,7 @@ var (
 const nodeDigest = "3ba2ff44dbbbccc24bb9be33d211512718365c9662e13be9a9a5914b5a1924b8"
 
 // datesDigest is the same for dates.mjs.
-const datesDigest = "7e9df9ed7fb4ff9eb8963b9c802f498c641c0032496f476794f681608c19fcc7"
+const datesDigest = "f4d490f69b08e8365d18dcf4cf890a3a82e1e11447f1e34f110301578ab082ed"
 
 func TestGlobalsAgreeWithNode(t *testing.T) { compareWithNode(t, "generated.mjs", nodeDigest) }
 

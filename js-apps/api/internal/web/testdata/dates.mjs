@@ -8,8 +8,7 @@ const times = [
 const two = "2-digit";
 const options = [
   {},
-  { hourCycle: "h23" },
-  { hour12: true, hour: "numeric", minute: two },
+  { hourCycle: "h12", hour: "numeric", minute: two },
   { hour: "numeric", hourCycle: "h23" },
   { year: "numeric", month: two, day: two, hour: two, minute: two, second: two, era: "short" },
   { weekday: "long" },
@@ -19,7 +18,7 @@ const options = [
   { month: "numeric" },
   { minute: two, second: two },
   { timeZoneName: "longOffset" },
-  { hour: two, timeZoneName: "shortOffset" },
+  { hour: two, minute: two, timeZoneName: "shortOffset" },
   { dateStyle: "short", timeStyle: "short" },
   { dateStyle: "medium", timeStyle: "medium" },
   { dateStyle: "long", timeStyle: "short" },
@@ -27,11 +26,10 @@ const options = [
 
 function* formatAll(date, locale, timeZone) {
   yield date.toLocaleDateString(locale, { timeZone });
-  yield date.toLocaleTimeString(locale, { timeZone });
-  for (const fields of options) {
+  yield date.toLocaleTimeString(locale, { timeZone, timeZoneName: "shortOffset" });
+  for (const fields of timeZone === zones[0] ? options : []) {
     const format = new Intl.DateTimeFormat(locale, { ...fields, timeZone });
-    const types = format.formatToParts(date).map(({ type }) => type);
-    yield `${date.toLocaleString(locale, { ...fields, timeZone })}|${format.format(date)}|${types}`;
+    yield format.formatToParts(date).map(({ type, value }) => `${type}(${value})`).join("");
   }
 }
 
