@@ -41,7 +41,8 @@ func TestGrantsThatNoVoteMakes(t *testing.T) {
 		{"expires", "2001-01-01T00:00:00Z", "the grant expired"},
 	} {
 		text := proposalJSON(actionJSON("set_disclosure", grantWith(c.field, c.value)))
-		fixture.Contains(t, fmt.Sprint(w.previewText(text, preview.Nodes{Now: time.Now()})), c.refusal)
+		fixture.Contains(t, fmt.Sprint(w.previewText(text, preview.Nodes{Now: time.Now()})),
+			c.refusal)
 	}
 	w.acceptActions(actionJSON("set_disclosure", grantWith("name", "audit")))
 

@@ -27,7 +27,8 @@ func TestAPreviewWarnsOfJobsThatLoseTheirEndpoint(t *testing.T) {
 		{`"post"`, `"put"`}: true, {"set_js_app", "remove_js_app"}: true, {"{id}", "secret"}: true,
 		{"{id}", "{name}"}: false, {"/idle", "/other"}: false, {"/daily", "/other"}: false,
 	} {
-		r := w.previewText(proposalJSON(strings.ReplaceAll(app, change[0], change[1])), preview.Nodes{})
+		r := w.previewText(proposalJSON(strings.ReplaceAll(app, change[0], change[1])),
+			preview.Nodes{})
 		text := fmt.Sprint(r.Warnings)
 		fixture.Equal(t, r.Applies, true, change)
 		fixture.Equal(t, strings.Contains(text, preview.JobsStranded), warns, change)

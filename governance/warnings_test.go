@@ -386,7 +386,8 @@ func TestAPreviewWarnsOfANodeOnOldFirmware(t *testing.T) {
 	copy(report[0x1f0:], floor)
 	w.put(func(tx *kv.Tx) {
 		fixture.Check(t, tables.Nodes.Put(tx, id, tables.NodeInfo{
-			Status: tables.NodePending, QuoteInfo: tables.QuoteInfo{Format: tables.QuoteSNP, Quote: report},
+			Status:    tables.NodePending,
+			QuoteInfo: tables.QuoteInfo{Format: tables.QuoteSNP, Quote: report},
 		}))
 	})
 	r := w.previewText(proposalJSON(actionJSON("transition_node_to_trusted",

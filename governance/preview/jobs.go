@@ -36,7 +36,8 @@ func (c *stateComparison) lostJobRoutes() (routes []string) {
 	}
 	for _, key := range sortedKeys(c.changes[tables.EndpointsTable]) {
 		route, isPost := strings.CutPrefix(key, "POST ")
-		if isPost && takesJobs(c.rowBefore(tables.EndpointsTable, key)) && !kept[normalizeRoute(key)] {
+		if isPost && takesJobs(c.rowBefore(tables.EndpointsTable, key)) &&
+			!kept[normalizeRoute(key)] {
 			routes = append(routes, route)
 		}
 	}
@@ -70,7 +71,8 @@ func (c *stateComparison) checkJobs() {
 		// As in the router, the rest of a template is a regular expression.
 		pattern, err := regexp.Compile("^(?:" + pathParameter.ReplaceAllString(route, "[^/]+") + ")$")
 		verb := "wait"
-		if !slices.Contains(paths, route) && (err != nil || !slices.ContainsFunc(paths, pattern.MatchString)) {
+		if !slices.Contains(paths, route) &&
+			(err != nil || !slices.ContainsFunc(paths, pattern.MatchString)) {
 			if isWhole {
 				continue
 			}

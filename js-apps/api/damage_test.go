@@ -89,7 +89,9 @@ var damageApp = Sources{
 
 var (
 	hostileLimits = Limits{HeapBytes: 16 << 20, StackBytes: 1 << 20, Time: 200 * time.Millisecond}
-	honestLimits  = Limits{HeapBytes: 16 << 20, StackBytes: 1 << 20, Time: time.Minute, Steps: 1 << 30}
+	honestLimits  = Limits{
+		HeapBytes: 16 << 20, StackBytes: 1 << 20, Time: time.Minute, Steps: 1 << 30,
+	}
 )
 
 // damageWorld has the interpreters of one node.
@@ -135,7 +137,8 @@ func (w *damageWorld) runHostile(kind scriptKind, body string, seed int) (end st
 		} else if kind == inReusedHandler {
 			e.ReuseKey = new(strconv.Itoa(seed / 20))
 		}
-		_, err = w.apps.Call(ctx, e, damageApp, o, &Request{Query: strconv.Itoa(seed), Body: []byte(body)}, h)
+		_, err = w.apps.Call(ctx, e, damageApp, o,
+			&Request{Query: strconv.Itoa(seed), Body: []byte(body)}, h)
 	case inTopLevel: // the damage may become a baseline, and then a reused interpreter
 		apps, app := NewApps(), Sources{"/m.js": topLevel + ";" + damageApp["/m.js"]}
 		defer apps.Close()
@@ -154,7 +157,8 @@ func (w *damageWorld) runHostile(kind scriptKind, body string, seed int) (end st
 		h.Access, h.Record = GovRO, &Record{Now: time.Now}
 		_, err = w.scripts.Run(ctx, uncachedBallot(body, seed), []any{argument}, h, hostileLimits)
 	case inBareScript:
-		_, err = w.bare.Run(ctx, uncachedBallot(body, seed), []any{seed}, &Host{Access: GovRO}, hostileLimits)
+		_, err = w.bare.Run(ctx, uncachedBallot(body, seed), []any{seed}, &Host{Access: GovRO},
+			hostileLimits)
 	}
 	if tx.Map("public:ccf.gov.t").Size()+tx.Map(tableBytecodeVersion).Size() > 0 ||
 		h.Access != AppRW && tx.Map("t").Size() > 0 {
@@ -179,7 +183,8 @@ func (w *damageWorld) runHonestCalls(seed int) (results string) {
 	defer tx.Release()
 	for _, access := range []Access{AppRO, AppRW} {
 		out, err := w.apps.Call(ctx, Endpoint{Module: "/m.js", Function: "honest"}, damageApp,
-			Options{Limits: honestLimits}, &Request{}, &Host{Tx: tx, Access: access, WebGlobals: true})
+			Options{Limits: honestLimits}, &Request{},
+			&Host{Tx: tx, Access: access, WebGlobals: true})
 		fixture.Check(w.t, err, "after seed", seed)
 		results += fmt.Sprintln(string(out.Body), out.Error)
 	}

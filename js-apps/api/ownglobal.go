@@ -24,7 +24,8 @@ func (y yieldingLoader) Get(name string) ([]byte, bool) {
 			removeConcordatGlobal(y.it.iso)
 		}
 	}
-	if y.it.call != nil && y.it.call.host.WebGlobals && (!ok || bytes.Contains(code, []byte("Intl"))) {
+	if y.it.call != nil && y.it.call.host.WebGlobals &&
+		(!ok || bytes.Contains(code, []byte("Intl"))) {
 		if source, _ := y.it.loader.readSource(name); expectsNoIntl(source) {
 			removeIntl(y.it.iso)
 		}

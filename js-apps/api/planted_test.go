@@ -52,7 +52,8 @@ func TestPlantedNumberReachesNoFunctionOfApply(t *testing.T) {
 	call := "try { " + forged(applyFunctions[0].id) + "() } catch {}"
 	scripts, tx := NewTestScripts(t), EmptyTx(t)
 	run := func(body string, access Access) error {
-		return fixture.Err(scripts.Run(t.Context(), ballot(body), nil, &Host{Tx: tx, Access: access},
+		return fixture.Err(scripts.Run(t.Context(), ballot(body), nil,
+			&Host{Tx: tx, Access: access},
 			DefaultLimits))
 	}
 	const refusal = "host function that it was not given"

@@ -17,7 +17,8 @@ var localeArguments = sync.OnceValue(func() *regexp.Regexp {
 func findLocaleCall(source string) string {
 	const maxCallBytes = 128
 	for _, word := range []string{".toLocale", ".localeCompare"} {
-		for _, rest, found := strings.Cut(source, word); found; _, rest, found = strings.Cut(rest, word) {
+		_, rest, found := strings.Cut(source, word)
+		for ; found; _, rest, found = strings.Cut(rest, word) {
 			call := word + rest[:min(len(rest), maxCallBytes)]
 			if match := localeArguments().FindStringSubmatch(call); match != nil {
 				return match[1] + match[2]

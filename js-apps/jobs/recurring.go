@@ -39,7 +39,8 @@ func Occurrences(tx *kv.Tx) map[string]Occurrence {
 	tx.Map(RecurringTable).ForEach(func(path, row []byte) bool {
 		if len(row) >= timeBytes+idBytes {
 			rows[string(path)] = Occurrence{
-				int64(binary.BigEndian.Uint64(row)), ID(row[timeBytes:]), string(row[timeBytes+idBytes:]),
+				int64(binary.BigEndian.Uint64(row)), ID(row[timeBytes:]),
+				string(row[timeBytes+idBytes:]),
 			}
 		}
 		return true

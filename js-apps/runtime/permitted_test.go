@@ -17,7 +17,8 @@ var (
 	})
 )
 
-// The engine names a function as a damaged script would. What one isolate was given, the next lacks.
+// The engine names a function as a damaged script would. What one isolate was given, the next
+// lacks.
 func TestEngineCallsOnlyFunctionsThatItWasGiven(t *testing.T) {
 	for _, c := range []struct {
 		given  bool

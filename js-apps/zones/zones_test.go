@@ -53,7 +53,8 @@ func TestTheDatabaseIsAsItsGeneratorWritesIt(t *testing.T) {
 	for line := range strings.Lines(lines) {
 		words := strings.Fields(line)
 		for _, name := range words[1:] {
-			folder[name] = &fstest.MapFile{Data: fixture.Must(base64.StdEncoding.DecodeString(words[0]))(t)}
+			data := fixture.Must(base64.StdEncoding.DecodeString(words[0]))(t)
+			folder[name] = &fstest.MapFile{Data: data}
 			fixture.Equal(t, fixture.Must(Load(strings.ToUpper(name)))(t).String(), name)
 		}
 	}

@@ -63,7 +63,8 @@ func (c *Ctx) Jobs(q JobQuery) (list []Job, err error) {
 			j.Body = nil
 		}
 		list = append(list, Job{
-			j.ID().String(), time.UnixMilli(j.Due).UTC(), j.Path, j.Body, int(j.Failures), j.Cursor(),
+			j.ID().String(), time.UnixMilli(j.Due).UTC(), j.Path, j.Body, int(j.Failures),
+			j.Cursor(),
 		})
 		return len(list) < cmp.Or(q.Limit, jobs.DefaultLimit)
 	})

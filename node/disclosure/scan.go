@@ -210,7 +210,8 @@ func (s *scanner) skipThrough(last ledger.Seqno, reason string) {
 func (s *scanner) findReadable(ctx context.Context) (seqno ledger.Seqno, found bool) {
 	isReadable := func(at ledger.Seqno) bool {
 		return ctx.Err() == nil &&
-			s.ledger.Scan(ctx, at, at, func(ledger.TxID, ledger.WriteSet) bool { return true }) == nil
+			s.ledger.Scan(ctx, at, at,
+				func(ledger.TxID, ledger.WriteSet) bool { return true }) == nil
 	}
 	bad, good := s.unread, s.unread
 	for step := uint64(1); !found; step *= 2 {

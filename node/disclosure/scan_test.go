@@ -75,7 +75,8 @@ func randomLedger(r *rand.Rand, signatures []ledger.WriteSet) (*memoryLedger, []
 					changes.Removes = append(changes.Removes, row.Key)
 				} else {
 					row.Value = fmt.Append(nil, r.Int())
-					changes.Writes = append(changes.Writes, ledger.Write{Key: row.Key, Value: row.Value})
+					changes.Writes = append(changes.Writes,
+						ledger.Write{Key: row.Key, Value: row.Value})
 				}
 				if at.Unix() == 2 || at.Unix() == 3 {
 					rows = append(rows, row)
@@ -150,7 +151,8 @@ func TestPagesHaveExactlyTheRowsOfThePeriod(t *testing.T) {
 
 		// Not even the bounds of the pages tell of other rows.
 		for i, writes := range l.entries {
-			if slices.ContainsFunc(want, func(r disclosure.Row) bool { return r.Seqno == uint64(i+1) }) {
+			if slices.ContainsFunc(want,
+				func(r disclosure.Row) bool { return r.Seqno == uint64(i+1) }) {
 				l.entries[i] = writes[:1]
 			} else if !receipt.IsSignature(writes) {
 				l.entries[i] = ledger.WriteSet{}
@@ -176,7 +178,8 @@ func TestEachMissingRowIsInANamedGap(t *testing.T) {
 		got := readAll(t, l, seed, true)
 		fixture.Check(t, got.err, seed)
 		fixture.DeepEqual(t, got.rows,
-			slices.DeleteFunc(want, func(r disclosure.Row) bool { return got.isInGap(r.Seqno) }), seed)
+			slices.DeleteFunc(want, func(r disclosure.Row) bool { return got.isInGap(r.Seqno) }),
+			seed)
 		for i, writes := range l.entries {
 			_, dated := receipt.SignedAt(writes)
 			if writes == nil || receipt.IsSignature(writes) && !dated {

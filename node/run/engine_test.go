@@ -13,7 +13,8 @@ import (
 func TestHardwareRefusesThePlainEngine(t *testing.T) {
 	var p Process
 	fixture.NoError(t, p.checkEngine(platform.Virtual, false))
-	for _, kind := range []platform.Kind{platform.SGX, platform.SNP, platform.AzureSNP, platform.TDX} {
+	hardware := []platform.Kind{platform.SGX, platform.SNP, platform.AzureSNP, platform.TDX}
+	for _, kind := range hardware {
 		fixture.Fails(t, p.checkEngine(kind, false), errPlainEngine, kind)
 		fixture.NoError(t, p.checkEngine(kind, true))
 	}

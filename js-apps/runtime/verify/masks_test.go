@@ -24,7 +24,8 @@ type mask struct {
 }
 
 // findMasks goes by the look of the code, and not by the analysis. A mask is an AND of 64 bits, or
-// in the wide form any write of 32 bits, whose result is next added to another register for an access.
+// in the wide form any write of 32 bits, whose result is next added to another register for an
+// access.
 func findMasks(p *program) (masks []mask) {
 	for _, f := range p.engine {
 		code := p.decode(f)
@@ -54,7 +55,8 @@ func findMasks(p *program) (masks []mask) {
 func addedRegisters(in *instruction) []int {
 	for _, operand := range in.Args {
 		m, _ := operand.(x86asm.Mem)
-		if m.Base != 0 && m.Index != 0 && m.Scale == 1 && in.Op != x86asm.LEA && in.Op != x86asm.NOP {
+		if m.Base != 0 && m.Index != 0 && m.Scale == 1 && in.Op != x86asm.LEA &&
+			in.Op != x86asm.NOP {
 			base, _ := locate(m.Base)
 			index, _ := locate(m.Index)
 			return []int{base, index}

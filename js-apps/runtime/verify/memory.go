@@ -79,7 +79,8 @@ func (a *analysis) read(s *state, in *instruction, k int) value {
 func (a *analysis) write(s *state, in *instruction, k int, v value) {
 	switch operand := in.Args[k].(type) {
 	case x86asm.Reg:
-		if _, bytes := locate(operand); bytes == 0 && (operand < x86asm.X0 || operand > x86asm.X15) {
+		if _, bytes := locate(operand); bytes == 0 &&
+			(operand < x86asm.X0 || operand > x86asm.X15) {
 			a.refuse(in, "it writes a special register")
 		}
 		s.setRegister(operand, v)

@@ -128,9 +128,11 @@ func (p *program) addFunctions(table []byte, text int64) error {
 	for k := range count {
 		row := index + 8*k
 		record := index + field(table, row+4, 4)
-		name, _, _ := bytes.Cut(cut(table, names+field(table, record+4, 4), maxNameBytes), []byte{0})
+		name, _, _ := bytes.Cut(cut(table, names+field(table, record+4, 4), maxNameBytes),
+			[]byte{0})
 		f := &function{
-			name: string(name), entry: text + field(table, row, 4), end: text + field(table, row+8, 4),
+			name: string(name), entry: text + field(table, row, 4),
+			end:      text + field(table, row+8, 4),
 			argBytes: int64(int32(field(table, record+8, 4))),
 		}
 		if f.end < f.entry {

@@ -166,7 +166,8 @@ func TestLayoutIsThatOfARegion(t *testing.T) {
 	var r region.Region
 	fixture.SlicesEqual(t, []uintptr{guardBytes, baseField, maskField, firstWritable, libcField},
 		[]uintptr{
-			region.Guard, unsafe.Offsetof(r.Mem), unsafe.Offsetof(r.Mask), unsafe.Offsetof(r.Halted),
+			region.Guard, unsafe.Offsetof(r.Mem), unsafe.Offsetof(r.Mask),
+			unsafe.Offsetof(r.Halted),
 			unsafe.Offsetof(r.Libc),
 		})
 }

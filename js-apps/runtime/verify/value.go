@@ -139,8 +139,8 @@ func signExtend(v value, bytes int) value {
 	return ranged(number, -largest-1, largest)
 }
 
-// maxExactRounds is the length of the longest loop whose counter keeps its exact range. The compiler
-// checks no index that such a counter bounds.
+// maxExactRounds is the length of the longest loop whose counter keeps its exact range. The
+// compiler checks no index that such a counter bounds.
 const maxExactRounds = 16
 
 // join returns what is true of both values. With widen a range that grows takes a large step, so

@@ -40,7 +40,8 @@ func TestARecurringJobFollowsItsDeclaration(t *testing.T) {
 		"zone is unknown":  {app.Recurring("* * * * *", "")},
 		"POST that writes": {app.Recurring("* * * * *", "UTC"), app.ReadOnly()},
 	} {
-		_, err := testbed.Start(t.Context(), testbed.Config{Native: app.Build(withJob(note, options...))})
+		_, err := testbed.Start(t.Context(),
+			testbed.Config{Native: app.Build(withJob(note, options...))})
 		fixture.Fails(t, err, want)
 	}
 }

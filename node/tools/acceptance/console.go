@@ -42,7 +42,8 @@ func (s *service) bootWithConsole(ctx context.Context) (*machine, error) {
 	if err := os.Mkdir(s.path(b.Name), 0o700); err != nil {
 		return nil, err
 	}
-	if err := os.WriteFile(s.path(b.Name, diskFile), make([]byte, blankDiskBytes), 0o600); err != nil {
+	blank := make([]byte, blankDiskBytes)
+	if err := os.WriteFile(s.path(b.Name, diskFile), blank, 0o600); err != nil {
 		return nil, err
 	}
 	return s.boot(ctx, b, b.Name, s.at)

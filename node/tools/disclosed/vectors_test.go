@@ -120,7 +120,9 @@ func (s *signer) sign(d *draftPage) string {
 	}
 	body, digest, err := page.Encode()
 	fixture.Check(s, err)
-	request := disclosure.Request{Table: page.Table, Start: page.Start, Previous: page.Previous.Seqno}
+	request := disclosure.Request{
+		Table: page.Table, Start: page.Start, Previous: page.Previous.Seqno,
+	}
 	p := proof.Proof{
 		Request: fixture.Must(json.Marshal(request))(s), Response: append(body, d.unlisted...),
 	}
@@ -150,7 +152,8 @@ var secondPages = []struct {
 	change        func(*draftPage)
 }{
 	{"gap", "", func(d *draftPage) {
-		d.header.Gap, d.rows = &disclosure.Gap{First: 11, Last: 17, Reason: "unreadable"}, d.rows[1:]
+		d.header.Gap, d.rows = &disclosure.Gap{First: 11, Last: 17, Reason: "unreadable"},
+			d.rows[1:]
 	}},
 	{"huge-row", "", func(d *draftPage) {
 		d.rows[0].TooLarge, d.rows[0].Key, d.rows[0].Value = true, nil, nil
@@ -219,7 +222,8 @@ func (v *vectors) addRows(t testing.TB) {
 		{"other-service", "not valid"}, {"of-an-app", "not that of a node"},
 		{"unstamped", "no node gave"}, {"huge-row", "too large"},
 	} {
-		v.Rows = append(v.Rows, rowVector{Name: c[0], Why: c[1], File: v.proveUnverified(t, c[0], 0)})
+		v.Rows = append(v.Rows,
+			rowVector{Name: c[0], Why: c[1], File: v.proveUnverified(t, c[0], 0)})
 	}
 	for _, c := range [][4]string{
 		{"changed row", `seqno\":17`, `seqno\":16`, "not one that the service disclosed"},

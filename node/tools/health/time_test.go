@@ -16,7 +16,8 @@ func TestJudgeTimeAndJobs(t *testing.T) {
 		"2 hours behind node":   {Nodes: []scheduler.Reading{{DriftSeconds: -7200}}},
 		"2 hours ahead of node": {Nodes: []scheduler.Reading{{DriftSeconds: 7200}}},
 		"1 job fails at an endpoint that was removed (/app/cutoff)": {Jobs: jobs{
-			Failing: 1, FailingRoutes: []string{scheduler.RemovedRoute}, RemovedRoutes: []string{"/app/cutoff"},
+			Failing: 1, FailingRoutes: []string{scheduler.RemovedRoute},
+			RemovedRoutes: []string{"/app/cutoff"},
 		}},
 		"2 jobs fail at /app/a, an endpoint that was removed": {
 			Jobs: jobs{Failing: 2, FailingRoutes: []string{"/app/a", scheduler.RemovedRoute}},

@@ -35,7 +35,7 @@ func KillGroup(p *os.Process) error { return syscall.Kill(-p.Pid, syscall.SIGKIL
 const maxStatBytes = 4096
 
 // GroupRuns reports whether a process of such a group is left. Where /proc tells, zombies do not
-// count: in a container nobody may reap them.
+// count: a container may have no process that reaps them.
 func GroupRuns(p *os.Process) bool {
 	if syscall.Kill(-p.Pid, 0) == syscall.ESRCH {
 		return false

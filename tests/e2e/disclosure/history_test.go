@@ -37,7 +37,8 @@ func (r *reader) expectRows(folder string, writes []drill.Write) {
 // removeFileWith removes the committed ledger file that has a transaction.
 func removeFileWith(t *testing.T, dir string, id ledger.TxID) chunk.Name {
 	for _, entry := range fixture.Must(os.ReadDir(dir))(t) {
-		if name, _ := chunk.ParseName(entry.Name()); name.First <= id.Seqno && id.Seqno <= name.Last {
+		if name, _ := chunk.ParseName(entry.Name()); name.First <= id.Seqno &&
+			id.Seqno <= name.Last {
 			fixture.Check(t, os.Remove(filepath.Join(dir, entry.Name())))
 			return name
 		}

@@ -40,7 +40,8 @@ func measureFetch(s *service.Service, r *reader, rows int) (cost fetchCost) {
 	fixture.Check(s, <-done, &output)
 	cost.NodeCPU = (machine.CPU(n.PID()) - cpu) / time.Duration(rows)
 	cost.NodeGrowth = (machine.PeakMemory(n.PID()) - memory) >> 20
-	cost.ReaderCPU = (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()) / time.Duration(rows)
+	cost.ReaderCPU = (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()) /
+		time.Duration(rows)
 	fixture.Equal(s, bytes.Count(fixture.File(s, file), []byte("\n")), rows+1)
 	s.Logf("%d rows: %+v", rows, cost)
 	return cost

@@ -22,7 +22,8 @@ const recurringModule = `
 // No request starts the first job, and each primary keeps exactly one waiting.
 func TestARecurringJobOutlivesThePrimary(t *testing.T) {
 	t.Parallel()
-	s := service.Start(t, service.Options{Nodes: 3, App: service.WriteApp(t, recurringMetadata, recurringModule)})
+	s := service.Start(t, service.Options{Nodes: 3,
+		App: service.WriteApp(t, recurringMetadata, recurringModule)})
 	skipNext := func() time.Time {
 		var jobs []struct {
 			ID   string

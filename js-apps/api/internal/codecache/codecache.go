@@ -37,7 +37,8 @@ type Origin struct {
 	digests map[string]sourceDigest // by name
 }
 
-// NewOrigin returns the origin of code from an isolate that reads only these sources, and runs none.
+// NewOrigin returns the origin of code from an isolate that reads only these sources, and runs
+// none.
 func NewOrigin(sources map[string][]byte) *Origin {
 	o := &Origin{digests: make(map[string]sourceDigest, len(sources))}
 	for name, source := range sources {

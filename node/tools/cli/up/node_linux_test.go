@@ -113,7 +113,8 @@ func TestTimeCountsFromWhenTheNodeHasLoaded(t *testing.T) {
 	for _, sign := range []string{"pid", "answers"} {
 		s := newWrappedSite(t, "image", `if test -e up.json; then `+beReady+idle+`; fi; : >`+sign+
 			`; until test -e up.json; do sleep 0.01; done; exit 7`)
-		node := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		node := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter,
+			_ *http.Request) {
 			if s.has("answers") {
 				_, _ = io.WriteString(w, "{}")
 			} else {
