@@ -165,16 +165,26 @@ func (c *Core) standInForShorterLog(m *Message) {
 		c.leader != raft.None || c.mayStand() {
 		return
 	}
-	if cmp.Or(cmp.Compare(m.GetLogTerm(), c.log.lastTerm()),
-		cmp.Compare(m.GetIndex(), c.log.lastIndex())) < 0 {
+	if c.hasLongerLog(m) {
 		c.lead.leaderlessTicks = lastResortAfterElectionTimeouts*c.cfg.ElectionTick + 1
 		_ = c.rawNode.Campaign() // as in Campaign
 	}
 }
 
-// endLead records that this node has stopped leading.
+// hasLongerLog reports whether this node's log is longer than that in a request for a vote.
+func (c *Core) hasLongerLog(request *Message) bool {
+	return cmp.Or(cmp.Compare(request.GetLogTerm(), c.log.lastTerm()),
+		cmp.Compare(request.GetIndex(), c.log.lastIndex())) < 0
+}
+
+// endLead records that this node has stopped leading. A leader that the others have replaced while
+// its ticks were late counts as one that gave way.
 func (c *Core) endLead() {
-	if part := c.lead.givingWayFor; part != 0 {
+	part := c.lead.givingWayFor
+	if part == 0 && c.health.clock.TickAge() > c.cfg.StallTimeout/2 {
+		part = health.Processor
+	}
+	if part != 0 {
 		c.health.probation.GaveWay(c.health.clock.Now, part, c.cfg.StallTimeout)
 	}
 	c.lead = leadState{}

@@ -56,6 +56,8 @@ var (
 	former string
 	//go:embed js/disclosures.js
 	disclosures string
+	//go:embed js/authorities.js
+	authorities string
 	//go:embed js/roles.js
 	roles string
 )
@@ -73,6 +75,7 @@ func Files() []File {
 		{"moves.js", moves},
 		{"accounts.js", accounts},
 		{"followers.js", followers},
+		{"authorities.js", authorities},
 		{"rotation.js", rotation},
 		{"former.js", former},
 		{"disclosures.js", disclosures},
@@ -107,6 +110,7 @@ var addOns = []addOn{
 	{moves, []string{"move_node", "cancel_node_move"}},
 	{accounts, []string{"renew_user"}},
 	{followers, []string{"set_follower_keys", "remove_follower_keys"}},
+	{authorities, []string{"set_organisation_authority", "remove_organisation_authority"}},
 	{rotation, []string{"rotate_organisation_keys"}},
 	{former, []string{"allow_revoked_keys", "record_former_member"}},
 	{disclosures, []string{"set_disclosure", "remove_disclosure"}},

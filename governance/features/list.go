@@ -48,7 +48,7 @@ var all = []Feature{
 	{"provable", Release4, endpointHas("provable")},
 	{"web_globals", Release4, endpointHas("web_globals")},
 	{"serve_events", Release4, endpointHas("serve_events")},
-	{"scheduler", Release4, endpointsWith("authn_policies", namesScheduler)},
+	{"scheduler", Release4, endpointsWith("authn_policies", hasText("scheduler"))},
 	{"caller.account", Release4, rowContains(tables.ModulesTable, "caller.account", "caller?.account")},
 	{"concordat.now", Release4, rowContains(tables.ModulesTable, "concordat.now")},
 	{"concordat.schedule", Release4, rowContains(tables.ModulesTable, "concordat.schedule")},
@@ -59,6 +59,13 @@ var all = []Feature{
 	{"user_overlap", "0.5.0", hasRows(tables.UsersOverlaps)},
 	{"follower_keys", "0.5.0", hasRows(tables.FollowerKeyRuleTable)},
 	{"disclosures", "0.5.0", hasRows(tables.DisclosuresTable)},
+	{"organisation_authority", "0.5.0", hasRows(tables.OrgAuthoritiesTable)},
+	{"org_cert", "0.5.0", endpointsWith("authn_policies", hasText("org_cert"))},
+	{"organisation_events", "0.5.0", endpointsWith("serve_events", hasText("organisation"))},
+	{"provable_events", "0.5.0", endpointHas("serve_events", "provable")},
+	{"recurring", "0.5.0", endpointHas("recurring")},
+	{"concordat.jobs", "0.5.0", rowContains(tables.ModulesTable, "concordat.jobs")},
+	{"time_zones", "0.5.0", usesTimeZones},
 }
 
 // Used returns the names of the features that a state uses.
@@ -94,10 +101,15 @@ func rowContains(table string, texts ...string) func(*kv.Tx) bool {
 	})
 }
 
-// endpointHas looks for an endpoint that switches a property on.
-func endpointHas(property string) func(*kv.Tx) bool {
-	return endpointsWith(property,
-		func(v jsondoc.Value) bool { return !v.IsNull() && string(v.Append(nil)) != "false" })
+// endpointHas looks for an endpoint that switches all of some properties on.
+func endpointHas(properties ...string) func(*kv.Tx) bool {
+	return anyRow(tables.EndpointsTable, func(row []byte) bool {
+		endpoint, _ := jsondoc.Parse(row) // a row that is not JSON has no properties
+		return !slices.ContainsFunc(properties, func(property string) bool {
+			v, found := endpoint.Lookup(property)
+			return !found || v.IsNull() || string(v.Append(nil)) == "false"
+		})
+	})
 }
 
 func endpointsWith(property string, matches func(jsondoc.Value) bool) func(*kv.Tx) bool {
@@ -108,6 +120,13 @@ func endpointsWith(property string, matches func(jsondoc.Value) bool) func(*kv.T
 	})
 }
 
-func namesScheduler(policies jsondoc.Value) bool {
-	return bytes.Contains(policies.Append(nil), []byte(`"scheduler"`))
+// usesTimeZones finds an app that an earlier node would give UTC, or no Intl.
+func usesTimeZones(tx *kv.Tx) bool {
+	return endpointHas("web_globals")(tx) &&
+		rowContains(tables.ModulesTable, "timeZone", "DateTimeFormat")(tx)
+}
+
+// hasText matches a value that is this text, or has it at any depth.
+func hasText(text string) func(jsondoc.Value) bool {
+	return func(v jsondoc.Value) bool { return bytes.Contains(v.Append(nil), []byte(`"`+text+`"`)) }
 }

@@ -63,6 +63,8 @@ type Host struct {
 	Self *Self
 	// Time serves concordat.now and concordat.schedule. Without it they throw.
 	Time TimeView
+	// Events is told of each event that the script emits. It may be nil.
+	Events EventObserver
 	// Node serves ccf.node, ccf.network and the JWT functions. Only GovRW scripts see them.
 	Node NodeActions
 	// SNP serves snp_attestation.verifySnpAttestation.
@@ -86,6 +88,9 @@ type Host struct {
 	Log func(level slog.Level, tag, msg string)
 	// OmitRequestLines leaves out the line after each request, whatever the script asks for.
 	OmitRequestLines bool
+	// WarnsOfIgnored logs the locales and options that the web globals cannot honour. It is for
+	// development, since those may be private.
+	WarnsOfIgnored bool
 }
 
 // LevelFatal is the level of console.error. It is above slog.LevelError, as CCF's "fatal" is above

@@ -18,6 +18,8 @@ var webFunctions = []hostFunction{
 	newHostFunction("fillRandom", 1, markImpure(fillRandom)),
 	newHostFunction("className", 1, className),
 	newHostFunction("tracksLength", 1, tracksLength),
+	newHostFunction("lookUpZone", 2, lookUpZone),
+	newHostFunction("ignore", 1, warnOfIgnored),
 }
 
 // installWebGlobals adds a getter for each web global, which loads its code at the first use.
@@ -105,6 +107,6 @@ func className(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtim
 	return i.ClassName(args[0])
 }
 
-func tracksLength(_ *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
-	return runtime.Bool(args[0].TracksLength())
+func tracksLength(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
+	return runtime.Bool(i.TracksLength(args[0]))
 }

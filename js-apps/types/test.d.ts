@@ -9,6 +9,11 @@ declare module "concordat:test" {
     user(name: string, data?: unknown): Caller;
     member(name: string, data?: unknown): Caller;
     /**
+     * A caller for `org_cert`, with the subject `CN=commonName`. The organisation gets an
+     * authority. Each call issues a new certificate, as a renewal does.
+     */
+    orgCaller(organisation: string, commonName: string): Caller;
+    /**
      * The bearer of a token with these claims, whose issuer the service trusts. Without `iss` that
      * is https://issuer.example. Without `exp` the token does not expire.
      */
@@ -21,6 +26,12 @@ declare module "concordat:test" {
     setTime(time: number | string | Date): JobRun[];
     /** With 0 it runs the jobs that are due. */
     advanceTime(milliseconds: number): JobRun[];
+
+    /**
+     * Replaces the app, and keeps the state. `path` leads from the app's folder to another one or to
+     * a bundle.json, and "." is the app itself. Returns the runs of the jobs that had failed.
+     */
+    deploy(path: string): JobRun[];
 
     /** Reads and writes rows without the app. Keys and values are encoded as a request's body. */
     table(name: string): {

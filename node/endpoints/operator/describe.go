@@ -30,7 +30,7 @@ type schemaMembers = map[string]any
 var (
 	warningSchema = object(schemaMembers{
 		"certificate": oneOf("service", "node", "node_self_signed", "ca_cert_bundle", "authority",
-			"user"),
+			"user", "organisation"),
 		"common_name?": text,
 		"name?":        text, "state": oneOf("expires_soon", "expired", "not_yet_valid"),
 		"not_before": text, "not_after": text,
@@ -280,6 +280,7 @@ var timeSchema = object(schemaMembers{
 		"node_id": hash, "clock": count, "drift_seconds": map[string]any{"type": "integer"},
 	})),
 	"jobs": object(schemaMembers{
-		"failing": count, "failing_routes?": list(text), "overdue_seconds": count,
+		"failing": count, "failing_routes?": list(text), "removed_routes?": list(text),
+		"overdue_seconds": count,
 	}),
 })
