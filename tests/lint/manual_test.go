@@ -14,7 +14,7 @@ import (
 // maxManualWords bounds the README and docs, without the specification and the generated reference.
 // It is a tripwire for a manual that grows unnoticed, and not a budget: sentences that are squeezed
 // to fit are harder to read. Where wanted text reaches it, give it a fifth of room again.
-const maxManualWords = 35_300
+const maxManualWords = 42_800
 
 // manualPages returns the pages that people write for users.
 func manualPages(t *testing.T) map[string]string {
