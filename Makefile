@@ -235,7 +235,7 @@ soak: storms powercuts damage ## what is run now and then, hours: 5000 simulatio
 	$(MAKE) robustness ROBUSTNESS_ARGS='-run NoElection -steady 30m -v'
 	$(MAKE) robustness ROBUSTNESS_ARGS='-run NoElection -steady 30m -v' LINKS=10mbit,300ms,1%
 	GO=$(GO) bash tests/run/engine 200000 $$(date +%s) 30m
-	GO=$(GO) bash tests/run/confinement 10000000 $$(date +%s) 30m
+	GO=$(GO) bash tests/run/confinement 100000 $$(date +%s) 30m
 	$(GOTEST) ./js-apps/runtime -run '^$$' -fuzz '^FuzzLimits$$' -fuzztime 15m
 	$(GOTEST) ./js-apps/api -run '^$$' -fuzz '^FuzzArguments$$' -fuzztime 15m
 

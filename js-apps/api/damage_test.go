@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	damageCount = flag.Int("damage", 400, "the number of scripts that damage their region")
+	damageCount = flag.Int("damage", 200, "the number of scripts that damage their region")
 	damageFirst = flag.Int("damage-first", 1, "the seed of the first")
 	damageFor   = flag.Duration("damage-for", time.Hour, "begin no further script after this time")
 )

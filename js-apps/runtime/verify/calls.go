@@ -31,7 +31,7 @@ var outsideFunctions = []struct {
 	prefix, names string
 }{
 	{takesState, runtimePackage + "/region.",
-		"(*Region).Alloca (*Region).CheckDepth (*Region).Seek MustOwn"},
+		"(*Region).Alloca (*Region).CheckDepth (*Region).RestoreRare (*Region).Seek MustOwn"},
 	{takesState, runtimePackage + "/clib.", `Gettimeofday Localtime Memchr Memcmp Memmove Memset Modf
 		Snprintf Strchr Strcmp Strlen Strrchr`},
 	{takesLibc, "modernc.org/libc.", `Xacos Xacosh Xasin Xasinh Xatan Xatan2 Xatanh Xcbrt Xceil Xcos

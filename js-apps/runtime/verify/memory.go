@@ -20,7 +20,8 @@ const (
 	baseField     = 0
 	maskField     = 8
 	firstWritable = 52
-	libcField     = 80 // the end of the writable fields, and the last readable one
+	libcField     = 80 // the end of the writable fields
+	lastReadable  = 88
 )
 
 const (
@@ -52,7 +53,7 @@ func (a *analysis) mayWrite(s *state, at value, bytes int64) bool {
 }
 
 func (a *analysis) mayRead(s *state, at value, bytes int64) bool {
-	return a.mayWrite(s, at, bytes) || at.isWithin(trustedState, 0, libcField+8-bytes) ||
+	return a.mayWrite(s, at, bytes) || at.isWithin(trustedState, 0, lastReadable+1-bytes) ||
 		at.is(goroutine, stackGuardField) && bytes == 8 ||
 		at.isWithin(globalAddress, at.low, at.low+maxGlobalArrayBytes-bytes) &&
 			a.program.isLoaded(at.low, at.high+bytes)

@@ -164,10 +164,11 @@ func TestRules(t *testing.T) {
 
 func TestLayoutIsThatOfARegion(t *testing.T) {
 	var r region.Region
-	fixture.SlicesEqual(t, []uintptr{guardBytes, baseField, maskField, firstWritable, libcField},
+	fixture.SlicesEqual(t,
+		[]uintptr{guardBytes, baseField, maskField, firstWritable, libcField, lastReadable},
 		[]uintptr{
 			region.Guard, unsafe.Offsetof(r.Mem), unsafe.Offsetof(r.Mask), unsafe.Offsetof(r.Halted),
-			unsafe.Offsetof(r.Libc),
+			unsafe.Offsetof(r.Libc), unsafe.Offsetof(r.RareAreStale),
 		})
 }
 
