@@ -58,6 +58,7 @@ const (
 // actionTable has every action of the default constitution and of the files that add to it.
 var actionTable = []Action{
 	admission, expulsion, rotation, allowRevoked, recordFormer,
+	setOrgAuthority, removeOrgAuthority,
 	{
 		Name: "set_member", Topic: People,
 		About:         "Add a member, or replace a member's keys and data",
@@ -401,6 +402,7 @@ var actionTable = []Action{
 		titleTemplate: "No recovery by the followers' approval",
 		template:      "Lets the members' followers open no more recovered services.",
 	},
+	setDisclosure, removeDisclosure,
 	{
 		Name: "set_follower_keys", Topic: Secrets,
 		About:         "Let followers have keys of their own, so that voting keys can stay offline",

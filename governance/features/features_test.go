@@ -25,11 +25,17 @@ func TestUseFollowsFromTheTables(t *testing.T) {
 		{tables.EndpointsTable, `{"provable":false,"openapi":{"signed_target":true}}`, ""},
 		{tables.EndpointsTable, `not JSON`, ""},
 		{tables.EndpointsTable, `{"signed_target":true,"provable":true}`, "provable signed_target"},
+		{tables.EndpointsTable, `{"recurring":{"cron":"* * * * *"}}`, "recurring"},
+		{tables.ModulesTable, `concordat.jobs.list({timeZone})`, "concordat.jobs"},
 		{tables.EndpointsTable, `{"idempotency_key":["x"],"serve_events":true}`, "idempotency_key serve_events"},
 		{tables.EndpointsTable, `{"authn_policies":["jwt","scheduler"]}`, "scheduler"},
 		{tables.ModulesTable, `r.caller?.account + concordat.now()`, "caller.account concordat.now"},
 		{tables.ModulesTable, `r.caller.id`, ""},
 		{tables.ModelsTable, `{"versions":[{"executor":"concordat-onnx/2"}]}`, "models concordat-onnx/2"},
+		{tables.OrgAuthoritiesTable, `""`, "organisation_authority"},
+		{tables.EndpointsTable, `{"authn_policies":[{"all_of":["jwt","org_cert"]}]}`, "org_cert"},
+		{tables.EndpointsTable, `{"serve_events":"organisation"}`, "serve_events organisation_events"},
+		{tables.EndpointsTable, `{"serve_events":true,"provable":true}`, "provable serve_events provable_events"},
 		{tables.UsersAccounts, `id`, "renew_user"},
 	} {
 		tx := begin(t)

@@ -13,11 +13,13 @@ var voteOnlyTables = []string{
 	tables.Constitution, tables.ServiceConfigTable, tables.MembersCerts, tables.MembersEncryption,
 	tables.FormerMembersTable, tables.ThresholdBehindTable,
 	tables.UsersCerts, tables.UsersInfo, tables.UsersAccounts, tables.UsersCurrent,
+	tables.OrgAuthoritiesTable,
 	tables.ModulesTable, tables.ModulesBytecode, tables.ModulesEngine, tables.EndpointsTable,
 	tables.JSRuntimeOptions, tables.CACertBundlesTable,
 	tables.JWTIssuersTable, tables.CertificateRenewal, tables.ModelsTable, tables.RootRecording,
 	tables.NodesReplacement, tables.RecoveryApproval, tables.AuthorityRequestTable,
 	tables.BuiltinAppTable, tables.AuthorityOverlapTable, tables.FollowerKeyRuleTable,
+	tables.DisclosuresTable,
 }
 
 // voteOrRecoveryTables are the tables that the entry that recovers a service may write too.

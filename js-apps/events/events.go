@@ -24,6 +24,8 @@ const (
 	HeadsTable = Table + ".heads"
 	// expiryTable has a key for each event: when it expires, and its key in Table.
 	expiryTable = Table + ".expiry"
+	// OriginsTable has the Origin of each provable event, under its key in Table.
+	OriginsTable = Table + ".origins"
 )
 
 // Limits of an event.
@@ -44,6 +46,9 @@ var errDamaged = errors.New("a row of " + Table + " is damaged")
 
 // Mailbox is the key of an account's events.
 type Mailbox [sha256.Size]byte
+
+// OrganisationAccount returns the account that all callers of an organisation can read.
+func OrganisationAccount(name string) string { return "org:" + name }
 
 // MailboxOf returns the mailbox of an account.
 func MailboxOf(account string) Mailbox { return sha256.Sum256([]byte(account)) }
@@ -126,6 +131,9 @@ func Sweep(tx *kv.Tx, now time.Time, committed ledger.Seqno) (more bool) {
 		}
 		index.Delete(key)
 		tx.Map(Table).Delete(key[8:])
+		if origins := tx.Map(OriginsTable); origins.Has(key[8:]) {
+			origins.Delete(key[8:])
+		}
 	}
 	return len(due) == maxSweep
 }

@@ -189,6 +189,7 @@ func (s *Set) RegisterHooks(state *kv.Store) {
 	s.Scheduler.RegisterHooks(state)
 	s.RegisterEventHooks(state, tables.UsersCerts, tables.UsersOverlaps, tables.MembersCerts,
 		tables.JWTKeysTable)
+	s.WakeReadersOnChange(state, tables.OrgAuthoritiesTable, tables.RevocationsTable)
 	s.builtin.registerHooks(state)
 	state.OnCommit(tables.EndpointsTable, func(ledger.TxID, ledger.MapWrites) {
 		s.app.NotifyDeployed()
@@ -322,6 +323,7 @@ func (s *Set) buildActors(c *Config, application frontend.Actor) []frontend.Acto
 		}},
 		{Name: "gov", Open: c.GovernanceOpen, Endpoints: slices.Concat(members.Endpoints(), gov.LegacyEndpoints(),
 			s.models.ManagementEndpoints(policies.MemberCert(), policies.UserCert()),
+			disclosureEndpoints(c, policies.AnyCert()),
 			govCommonEndpoints(cfg)), Info: frontend.Info{
 			Title:       "CCF Governance API",
 			Description: "This API is used to submit and query proposals which affect CCF's public governance tables.", Version: "4.5.0",

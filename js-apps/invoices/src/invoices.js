@@ -1,12 +1,13 @@
-// Banks make sure that no invoice is financed twice. Each bank is a user, and none learns which
-// other bank holds an invoice.
+// Banks make sure that no invoice is financed twice. A bank is an organisation with its own
+// certificate authority, or a single user. None learns which other bank holds an invoice.
 
-/** @typedef {ccf.Request<ccf.CertCaller>} BankRequest */
+/** @typedef {ccf.Request<ccf.OrgCaller | ccf.CertCaller>} BankRequest */
 /**
  * A row of the private table "pledges", whose key is the invoice.
  * @typedef {object} Pledge
- * @property {string} bank its account, which outlasts its certificate
+ * @property {string} bank its account, which outlasts its certificates
  * @property {"reserved" | "financed"} status
+ * @property {string} [job] the id of the job that ends a reservation
  */
 
 const MAX_RESERVATION_SECONDS = 7 * 24 * 3600;
@@ -24,12 +25,14 @@ export function check(request) {
 export function finance(request) {
   const invoice = invoiceOf(request);
   if (!invoice) return failure(400, "InvalidInput", INVALID_INVOICE);
-  const bank = request.caller.account;
+  const bank = bankOf(request);
   const held = readPledge(invoice);
   if (held && (held.bank !== bank || held.status === "financed")) {
     return refuse(invoice, held, bank);
   }
+  if (held?.job) concordat.jobs.cancel(held.job);
   writePledge(invoice, { bank, status: "financed" });
+  countFinanced(bank);
   return { body: { invoice, status: "financed", at: isoTime(concordat.now()) } };
 }
 
@@ -39,13 +42,13 @@ export function reserve(request) {
   if (!invoice) return failure(400, "InvalidInput", INVALID_INVOICE);
   const seconds = secondsOf(request);
   if (!seconds) return failure(400, "InvalidInput", 'Send {"seconds": N}, for at most a week.');
-  const bank = request.caller.account;
+  const bank = bankOf(request);
   const held = readPledge(invoice);
   if (held) return refuse(invoice, held, bank);
 
-  writePledge(invoice, { bank, status: "reserved" });
   const until = concordat.now() + seconds * 1000;
-  concordat.schedule(until, "/expire", { invoice });
+  const job = concordat.schedule(until, "/expire", { invoice });
+  writePledge(invoice, { bank, status: "reserved", job });
   return { body: { invoice, status: "reserved", until: isoTime(until) } };
 }
 
@@ -63,9 +66,28 @@ export function expire(request) {
   return { statusCode: 204 };
 }
 
+/** Tells each bank how many invoices it has financed since the last cut-off, if any. */
+export function cutOff() {
+  const counts = ccf.kv["unreported"];
+  counts.forEach((count, bank) => {
+    const financed = ccf.bufToJsonCompatible(count);
+    concordat.events.emit(ccf.bufToStr(bank), { type: "statement", financed });
+  });
+  counts.clear();
+  return { statusCode: 204 };
+}
+
 /** Every bank may read events. The node gives each only its own. */
 export function admitReader() {
   return {};
+}
+
+/**
+ * Returns the bank's account. All servers and clerks of an organisation act for it.
+ * @param {BankRequest} request
+ */
+function bankOf({ caller }) {
+  return caller.policy === "org_cert" ? `org:${caller.organisation}` : caller.account;
 }
 
 /**
@@ -78,6 +100,13 @@ function refuse(invoice, held, bank) {
     ccf.rpc.setApplyWrites(true); // A 409 would discard the event.
   }
   return failure(409, "DuplicateInvoice", `${invoice} is already ${held.status}.`);
+}
+
+/** @param {string} bank */
+function countFinanced(bank) {
+  const [counts, key] = [ccf.kv["unreported"], ccf.strToBuf(bank)];
+  const row = counts.get(key);
+  counts.set(key, ccf.jsonCompatibleToBuf((row ? ccf.bufToJsonCompatible(row) : 0) + 1));
 }
 
 /** @param {string} invoice @returns {Pledge | undefined} */

@@ -65,6 +65,8 @@ type Summary struct {
 	Time string `json:"time,omitempty"`
 	// Engine is set if a node says that its JavaScript engine is not confined.
 	Engine string `json:"engine,omitempty"`
+	// Firmware is set while a node's host lacks a fix that AMD has published.
+	Firmware string `json:"firmware,omitempty"`
 
 	// Members is set while a change of the members has yet to be seen, and SetAside while a node
 	// has signed entries that a recovery left out.
@@ -134,6 +136,7 @@ func Summarize(f *Facts, now time.Time) *Summary {
 	s.listDuties(f)
 	s.listTasks(f)
 	s.noteWarnings(f, describeExpiringUsers(f, now) != "")
+	s.judgeFirmware(f)
 	s.nameOwners(f)
 	if s.Well = s.Severity == None; s.Well {
 		s.Service += ", and all is well"
@@ -269,7 +272,7 @@ func judgeFollower(f *Facts, now time.Time) (Severity, string) {
 		return Behind, "your follower's status cannot be read: " + quote(f.FollowerFault)
 	}
 	alerts := slices.DeleteFunc(slices.Clone(f.Follower.Alerts),
-		func(a alert.Alert) bool { return a.Kind == alert.Vote || isUserExpiry(a) })
+		func(a alert.Alert) bool { return a.Kind == alert.Vote || isCallerExpiry(a) })
 	if i := slices.IndexFunc(alerts, func(a alert.Alert) bool { return a.Kind.IsCritical() }); i >=
 		0 {
 		return Critical, "your follower alerts: " + quote(alerts[i].Text)
@@ -291,6 +294,10 @@ func judgeFollower(f *Facts, now time.Time) (Severity, string) {
 func (s *Summary) judgeCertificates(f *Facts, now time.Time) {
 	due := certs.Warnings(listCertificates(f), now)
 	users := describeExpiringUsers(f, now)
+	if authorities := describeExpiringAuthorities(f, now); authorities != "" {
+		users = strings.TrimSuffix(authorities+"; "+users, "; ")
+		s.report(Notice, "an organisation's authority needs renewal")
+	}
 	if len(due) == 0 {
 		s.Certificates = cmp.Or(users, "none expires soon")
 		return

@@ -19,11 +19,18 @@ var (
 // nodeDigest is the SHA-256 of what generate(1, 200) returns in Node.js 20.20.2.
 const nodeDigest = "3ba2ff44dbbbccc24bb9be33d211512718365c9662e13be9a9a5914b5a1924b8"
 
-func TestGlobalsAgreeWithNode(t *testing.T) {
+// datesDigest is the same for dates.mjs.
+const datesDigest = "f4d490f69b08e8365d18dcf4cf890a3a82e1e11447f1e34f110301578ab082ed"
+
+func TestGlobalsAgreeWithNode(t *testing.T) { compareWithNode(t, "generated.mjs", nodeDigest) }
+
+func TestDatesAgreeWithNode(t *testing.T) { compareWithNode(t, "dates.mjs", datesDigest) }
+
+func compareWithNode(t *testing.T, file, digest string) {
 	r := newRig(t)
-	source := string(fixture.File(t, "testdata/generated.mjs"))
+	source := string(fixture.File(t, "testdata", file))
 	got := r.run(source, "return generate(1, 200)")
-	if fmt.Sprintf("%x", sha256.Sum256([]byte(got))) != nodeDigest {
+	if fmt.Sprintf("%x", sha256.Sum256([]byte(got))) != digest {
 		t.Errorf("the results are not those of Node.js: -node-rounds 200 shows which. %.200s", got)
 	}
 	if *nodeRounds == 0 {
