@@ -1,6 +1,9 @@
 // Package apptest runs an application folder on the real engine and store, without a node. It takes
 // requests, returns responses, and applies or drops writes by the service's rule. It is for tests
 // of applications.
+//
+// It keeps working, and gets nothing new: it has no recurring jobs and no concordat.jobs. New tests
+// use `concordat app test`, which has a node's own routing, authentication and jobs.
 package apptest
 
 import (

@@ -3,44 +3,43 @@ package banking
 import (
 	"crypto/sha256"
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
-	"concordat/js-apps/api"
-	"concordat/js-apps/apptest"
+	"concordat/ledger"
+	"concordat/node/tools/testbed"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/sample"
 )
 
-var (
-	member = &api.Caller{Policy: "member_cert", ID: "m"}
-	alice  = &api.Caller{Policy: "user_cert", ID: "alice"}
-	bob    = &api.Caller{Policy: "user_cert", ID: "bob"}
-	eve    = &api.Caller{Policy: "user_cert", ID: "eve"}
-)
-
-// bank returns the application on the engine, with two users who have an account each and an
-// auditor.
-func bank(t *testing.T) *apptest.App {
-	t.Helper()
-	app := apptest.New(t, App())
-	for _, user := range []string{"alice", "bob", "eve"} {
-		app.Put("public:ccf.gov.users.certs", user, "certificate")
-	}
-	app.Put("public:ccf.gov.users.info", "eve", `{"user_data":{"role":"auditor"}}`)
-	do(t, app, member, 201, "PUT", "/accounts/alice/main", "")
-	do(t, app, member, 201, "PUT", "/accounts/bob/main", "")
-	do(t, app, member, 200, "POST", "/accounts/alice/main/deposits", `{"amount":100}`)
-	return app
+// bank is the application with two users who have an account each, and the auditor eve.
+type bank struct {
+	*sample.App
+	member, alice, bob, eve *testbed.Caller
 }
 
-func do(t *testing.T, app *apptest.App, as *api.Caller, want int, method, target,
-	body string) *apptest.Response {
+func newBank(t *testing.T) *bank {
 	t.Helper()
-	r := app.Do(apptest.Request{Method: method, Target: target, Body: body, Caller: as})
-	if r.Error != nil || r.Status != want {
-		t.Fatalf("%s %s: %d %s, want %d", method, target, r.Status, r.Text(), want)
+	app := sample.Start(t, App())
+	b := &bank{
+		app, fixture.Must(app.Member("m", nil))(t), app.AddUser("alice", "null"),
+		app.AddUser("bob", "null"), app.AddUser("eve", `{"role":"auditor"}`),
 	}
-	return r
+	b.do(b.member, 201, "PUT", "/accounts/alice/main", "")
+	b.do(b.member, 201, "PUT", "/accounts/bob/main", "")
+	b.do(b.member, 200, "POST", "/accounts/alice/main/deposits", `{"amount":100}`)
+	return b
+}
+
+// withIDs puts the ids of the two users in the place of their names.
+func (b *bank) withIDs(text string) string {
+	return strings.NewReplacer("alice", b.alice.ID, "bob", b.bob.ID).Replace(text)
+}
+
+func (b *bank) do(as *testbed.Caller, want int, method, target, body string) sample.Response {
+	return b.Expect(as, want, method, b.withIDs(target), b.withIDs(body))
 }
 
 const rent = `{"id":"t1","to_user":"bob","to_account":"main","amount":30,"reference":"rent"}`
@@ -48,50 +47,55 @@ const rent = `{"id":"t1","to_user":"bob","to_account":"main","amount":30,"refere
 // Runs the checked-in bundle as a node does. The unit tests of the sources cover the details of the
 // rules.
 func TestOnTheEngine(t *testing.T) {
-	app := bank(t)
-	paid := do(t, app, alice, 201, "POST", "/transfers/main", rent)
+	b := newBank(t)
+	paid := b.do(b.alice, 201, "POST", "/transfers/main", rent)
 	var answer struct {
 		Claim  string
 		Digest string `json:"claims_digest"`
 	}
 	fixture.Decode(t, paid.Body, &answer)
 	digest := sha256.Sum256([]byte(answer.Claim))
-	if answer.Digest != fmt.Sprintf("%x", digest) || paid.Claims == nil || *paid.Claims != digest {
+	if answer.Digest != fmt.Sprintf("%x", digest) || paid.Claims != digest {
 		t.Errorf("claim %s, digest %s, claims %x", answer.Claim, answer.Digest, paid.Claims)
 	}
-	if again := do(t, app, alice, 200, "POST", "/transfers/main", rent); again.Claims != nil ||
-		again.ID != paid.ID {
+	if again := b.do(b.alice, 200, "POST", "/transfers/main", rent); again.Claims != (ledger.Digest{}) ||
+		again.ID.Seqno > paid.ID.Seqno+1 { // a signature follows each write
 		t.Error("the repeated transfer wrote something")
 	}
-	do(t, app, alice, 409, "POST", "/transfers/main",
+	b.do(b.alice, 409, "POST", "/transfers/main",
 		`{"id":"t2","to_user":"bob","to_account":"main","amount":1,"expected_version":1}`)
-	do(t, app, alice, 409, "POST", "/transfers/main",
+	b.do(b.alice, 409, "POST", "/transfers/main",
 		`{"id":"t2","to_user":"bob","to_account":"main","amount":71}`)
-	do(t, app, alice, 400, "POST", "/transfers/main", `{`)
-	for caller, want := range map[*api.Caller]string{
-		alice: `{"balance":70,"version":2}`, bob: `{"balance":30,"version":1}`,
+	b.do(b.alice, 400, "POST", "/transfers/main", `{`)
+	for caller, want := range map[*testbed.Caller]string{
+		b.alice: `{"balance":70,"version":2}`, b.bob: `{"balance":30,"version":1}`,
 	} {
-		fixture.Equal(t, do(t, app, caller, 200, "GET", "/balance/main", "").Text(),
+		fixture.Equal(t, b.do(caller, 200, "GET", "/balance/main", "").Text(),
 			want, caller.ID)
 	}
 	want := `{"balance":30,"lines":[{"version":1,"transfer":"t1","counterparty":"alice/main","amount":30,"balance":30,"reference":"rent"}]}`
-	fixture.Equal(t, do(t, app, bob, 200, "GET", "/statement/main", "").Text(), want, "statement")
-	want = `{"accounts":[{"account":"alice/main","balance":70,"version":2},{"account":"bob/main","balance":30,"version":1}],"total":100}`
-	for _, caller := range []*api.Caller{eve, member} {
-		fixture.Equal(t, do(t, app, caller, 200, "GET", "/audit/accounts", "").Text(),
+	fixture.Equal(t, b.do(b.bob, 200, "GET", "/statement/main", "").Text(), b.withIDs(want), "statement")
+	accounts := []string{
+		b.withIDs(`{"account":"alice/main","balance":70,"version":2}`),
+		b.withIDs(`{"account":"bob/main","balance":30,"version":1}`),
+	}
+	slices.Sort(accounts)
+	want = `{"accounts":[` + strings.Join(accounts, ",") + `],"total":100}`
+	for _, caller := range []*testbed.Caller{b.eve, b.member} {
+		fixture.Equal(t, b.do(caller, 200, "GET", "/audit/accounts", "").Text(),
 			want, "audit")
 	}
-	do(t, app, alice, 403, "GET", "/audit/transfers", "")
+	b.do(b.alice, 403, "GET", "/audit/transfers", "")
 }
 
 // Pages on the engine's own ranges, beside an account whose name begins with this one's.
 func TestPagesOnTheEngine(t *testing.T) {
-	app := bank(t)
-	do(t, app, member, 201, "PUT", "/accounts/bob/main2", "")
-	do(t, app, member, 200, "POST", "/accounts/bob/main2/deposits", `{"amount":1}`)
-	do(t, app, member, 200, "POST", "/accounts/alice/main/deposits", `{"amount":100}`)
+	b := newBank(t)
+	b.do(b.member, 201, "PUT", "/accounts/bob/main2", "")
+	b.do(b.member, 200, "POST", "/accounts/bob/main2/deposits", `{"amount":1}`)
+	b.do(b.member, 200, "POST", "/accounts/alice/main/deposits", `{"amount":100}`)
 	for n := 1; n <= 101; n++ {
-		do(t, app, alice, 201, "POST", "/transfers/main",
+		b.do(b.alice, 201, "POST", "/transfers/main",
 			fmt.Sprintf(`{"id":"t%03d","to_user":"bob","to_account":"main","amount":1}`, n))
 	}
 	for target, want := range map[string]string{
@@ -111,30 +115,23 @@ func TestPagesOnTheEngine(t *testing.T) {
 			Next      int
 			NextAfter string `json:"next_after"`
 		}
-		as := bob
+		as := b.bob
 		if strings.HasPrefix(target, "/audit") {
-			as = eve
+			as = b.eve
 		}
-		fixture.Decode(t, do(t, app, as, 200, "GET", target, "").Body, &page)
+		fixture.Decode(t, b.do(as, 200, "GET", target, "").Body, &page)
 		rows := append(page.Lines, page.Transfers...)
 		fixture.Equal(t, fmt.Sprintf("%d from %v, next %d %s", len(rows), rows[0], page.Next,
 			page.NextAfter), want, target)
 	}
-	do(t, app, eve, 400, "GET", "/audit/transfers?after=", "")
+	b.do(b.eve, 400, "GET", "/audit/transfers?after=", "")
 }
 
 func TestReceiptOnTheEngine(t *testing.T) {
-	app := bank(t)
-	paid := do(t, app, alice, 201, "POST", "/transfers/main", rent)
-	tx := app.Begin()
-	defer tx.Release()
-	past := &api.State{
-		ID: paid.ID, Tx: tx, Receipt: &api.Receipt{NodeID: "n", ClaimsDigest: *paid.Claims},
-	}
-	ask := func(as *api.Caller, id string) *apptest.Response {
-		return app.Do(apptest.Request{
-			Method: "GET", Target: "/receipts/" + id, Caller: as, Past: past,
-		})
+	b := newBank(t)
+	paid := b.do(b.alice, 201, "POST", "/transfers/main", rent)
+	ask := func(as *testbed.Caller, id string) sample.Response {
+		return b.Do(as, "GET", "/receipts/"+id, "", sample.TxIDHeader, paid.ID.String())
 	}
 	var proof struct {
 		ID      string `json:"transaction_id"`
@@ -145,34 +142,40 @@ func TestReceiptOnTheEngine(t *testing.T) {
 			} `json:"leaf_components"`
 		}
 	}
-	fixture.Decode(t, ask(bob, "t1").Body, &proof)
+	fixture.Decode(t, ask(b.bob, "t1").Body, &proof)
 	if proof.ID != paid.ID.String() || proof.Digest == "" ||
 		proof.Digest != proof.Receipt.Leaf.Digest {
 		t.Errorf("proof %+v", proof)
 	}
 	for id, status := range map[string]int{"t1": 403, "t2": 404} {
-		if r := ask(eve, id); r.Status != status {
+		if r := ask(b.eve, id); r.Status != status {
 			t.Errorf("%s: %d %s", id, r.Status, r.Text())
 		}
 	}
 }
 
 func TestMoneyAndFreezesOutliveACertificate(t *testing.T) {
-	app := bank(t)
-	app.Put("public:ccf.gov.users.accounts", "alice2", "alice")
-	app.Put("public:ccf.gov.users.current", "alice", "alice2")
-	renewed := &api.Caller{Policy: "user_cert", ID: "alice2", Account: "alice"}
-	do(t, app, renewed, 201, "POST", "/transfers/main", rent)
-	do(t, app, bob, 201, "POST", "/transfers/main",
-		`{"id":"t2","to_user":"alice2","to_account":"main","amount":1}`)
-	fixture.Contains(t, do(t, app, renewed, 200, "GET", "/balance/main", "").Text(), `"balance":71`)
-	app.Put("public:ccf.gov.users.info", "alice2", `{"user_data":{"frozen":true}}`)
-	do(t, app, renewed, 403, "POST", "/transfers/main", rent)
+	b := newBank(t)
+	renewed := b.AddUser("renewed", "null")
+	b.Put("public:ccf.gov.users.accounts", renewed.ID, b.alice.ID)
+	b.Put("public:ccf.gov.users.current", b.alice.ID, renewed.ID)
+	b.do(renewed, 201, "POST", "/transfers/main", rent)
+	b.do(b.bob, 201, "POST", "/transfers/main",
+		`{"id":"t2","to_user":"`+renewed.ID+`","to_account":"main","amount":1}`)
+	fixture.Contains(t, b.do(renewed, 200, "GET", "/balance/main", "").Text(), `"balance":71`)
+	b.AddUser("renewed", `{"frozen":true}`)
+	b.do(renewed, 403, "POST", "/transfers/main", rent)
 }
 
 // The claims digest is public, so it must not follow from what a reader of the ledger can guess.
-func TestEqualTransfersHaveDifferentDigests(t *testing.T) {
-	first := do(t, bank(t), alice, 201, "POST", "/transfers/main", rent)
-	second := do(t, bank(t), alice, 201, "POST", "/transfers/main", rent)
-	fixture.Equal(t, *first.Claims == *second.Claims, false)
+func TestEachTransferHasItsOwnSalt(t *testing.T) {
+	b, salt := newBank(t), regexp.MustCompile(`"salt":"[^"]{16,}"`)
+	var salts [2]string
+	for i, id := range []string{"t1", "t2"} {
+		var answer struct{ Claim string }
+		paid := b.do(b.alice, 201, "POST", "/transfers/main", strings.Replace(rent, "t1", id, 1))
+		fixture.Decode(t, paid.Body, &answer)
+		salts[i] = salt.FindString(answer.Claim)
+	}
+	fixture.Equal(t, salts[0] == salts[1], false, salts)
 }

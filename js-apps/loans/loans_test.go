@@ -2,20 +2,19 @@ package loans
 
 import (
 	"crypto/sha256"
+	"fmt"
 	"io/fs"
-	"strings"
 	"testing"
 
-	"concordat/js-apps/api"
-	"concordat/js-apps/apptest"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/sample"
 )
 
 func TestTheDebtsAtAllBanksDecide(t *testing.T) {
-	a := apptest.New(t, App())
-	a.SetModel("loan-risk", fixture.Must(fs.ReadFile(App(), "models/loan-risk.onnx"))(t))
+	a := sample.Start(t, App())
+	fixture.Check(t, a.SetModel("loan-risk", fixture.Must(fs.ReadFile(App(), "models/loan-risk.onnx"))(t)))
 	const loan = `{"customer":"c 1","amount":20000,"income":50000}`
-	for _, step := range []struct {
+	for n, step := range []struct {
 		bank, method, target, body string
 		status                     int
 		says                       string
@@ -33,15 +32,13 @@ func TestTheDebtsAtAllBanksDecide(t *testing.T) {
 		{"a", "PUT", "/loans/5", `{"customer":"c","amount":1,"income":0}`, 400, "an income above 0"},
 		{"a", "PUT", "/debts/c", `{"debt":-1,"late_payments":0}`, 400, "whole numbers"},
 	} {
-		r := a.Do(apptest.Request{
-			Method: step.method, Target: step.target, Body: step.body,
-			Caller: &api.Caller{Policy: "user_cert", ID: "renewed", Account: step.bank},
-		})
-		if r.Status != step.status || !strings.Contains(r.Text(), step.says) {
-			t.Fatalf("%+v: %d %s", step, r.Status, r.Text())
-		}
-		if step.method == "PUT" && step.status == 200 && *r.Claims != sha256.Sum256(r.Body) {
-			t.Errorf("%+v: the claims digest is not that of the decision", step)
+		renewed := a.AddUser(fmt.Sprint(step.bank, n), "null") // a bank's account outlasts its certificates
+		a.Put("public:ccf.gov.users.accounts", renewed.ID, step.bank)
+		r := a.Expect(renewed, step.status, step.method, step.target, step.body)
+		fixture.Contains(t, r.Body, step.says)
+		if step.method == "PUT" && step.status == 200 {
+			decision := a.Expect(renewed, 200, "GET", step.target, "")
+			fixture.Equal(t, r.Claims, sha256.Sum256(decision.Body), step)
 		}
 	}
 }

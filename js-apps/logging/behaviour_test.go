@@ -5,13 +5,18 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"regexp"
+	"slices"
 	"sort"
 	"strings"
 	"testing"
 
-	"concordat/js-apps/api"
-	"concordat/js-apps/apptest"
+	"concordat/governance/tables"
+	"concordat/ledger"
+	"concordat/ledger/kv"
+	"concordat/node/tools/testbed"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/sample"
 )
 
 // transcript is one recorded request and its answer.
@@ -49,11 +54,11 @@ func transcripts(t *testing.T, files ...string) []transcript {
 	return all
 }
 
-// user0 is the recordings' first user.
-var user0 = &api.Caller{
-	Policy: "user_cert", ID: "3fbccb0f49ae2119c360f45ad1b7533a7155d53003dd2287b9caf475d9e8bf5c",
-	Data: []byte(`{"isAdmin":true,"n":11,"name":"zero"}`), Cert: user0Cert,
-}
+// These are of the recordings' first user.
+const (
+	user0ID   = "3fbccb0f49ae2119c360f45ad1b7533a7155d53003dd2287b9caf475d9e8bf5c"
+	user0Data = `{"isAdmin":true,"n":11,"name":"zero"}`
+)
 
 const user0Cert = "-----BEGIN CERTIFICATE-----\n" +
 	"MIIBUDCB16ADAgECAggY6r0qID4YajAKBggqhkjOPQQDAzAQMQ4wDAYDVQQDEwV1\n" +
@@ -68,7 +73,9 @@ const user0Cert = "-----BEGIN CERTIFICATE-----\n" +
 // Replays the recorded requests of the application's endpoints in order. If an answer was stored
 // elsewhere, only its effects are checked.
 func TestRecordedRequests(t *testing.T) {
-	app := apptest.New(t, App())
+	app := sample.Start(t, App())
+	app.Put(tables.JSRuntimeOptions, string(tables.Z8), `{"return_exception_details":true}`)
+	user0 := app.AddUser("user0", user0Data)
 	compared := 0
 	for _, r := range transcripts(t, "03-common.json", "08-app.json", "held-out-steps.json") {
 		target := strings.TrimPrefix(strings.SplitN(r.Path, "#", 2)[0], "/app")
@@ -81,16 +88,18 @@ func TestRecordedRequests(t *testing.T) {
 		if !ours || framework {
 			continue
 		}
-		got := app.Do(apptest.Request{
-			Method: r.Method, Target: target, Body: r.Body.text(), Headers: plainHeaders(r.Headers),
-			Caller: callerOf(r.As),
-		})
+		caller := new(testbed.Caller)
+		if r.As == "user0" {
+			caller = user0
+		}
+		got := app.Do(caller, r.Method, target, r.Body.text(), plainHeaders(r.Headers)...)
 		if r.Status == 0 {
 			continue
 		}
 		compared++
-		if want := r.Answer.text(); r.Status != status(got) || !sameBody(got, want) {
-			t.Errorf("%s %s %s:\n got  %d %s\n want %d %s", r.ID, r.Method, r.Path, status(got),
+		want := strings.ReplaceAll(r.Answer.text(), user0ID, user0.ID)
+		if r.Status != got.Status || !sameBody(got, want) {
+			t.Errorf("%s %s %s:\n got  %d %s\n want %d %s", r.ID, r.Method, r.Path, got.Status,
 				got.Text(), r.Status, want)
 		}
 	}
@@ -99,65 +108,48 @@ func TestRecordedRequests(t *testing.T) {
 	}
 }
 
-func plainHeaders(h map[string]any) map[string]string {
-	out := map[string]string{}
+func plainHeaders(h map[string]any) (pairs []string) {
 	for name, value := range h {
 		if s, ok := value.(string); ok {
-			out[strings.ToLower(name)] = s
+			pairs = append(pairs, name, s)
 		}
 	}
-	return out
-}
-
-func callerOf(name string) *api.Caller {
-	if name == "user0" {
-		return user0
-	}
-	return &api.Caller{Policy: "no_auth"}
-}
-
-func status(r *apptest.Response) int {
-	if r.Error != nil {
-		return http.StatusInternalServerError
-	}
-	return r.Status
+	return pairs
 }
 
 // sameBody compares bodies byte by byte, and failures by message and reason.
-func sameBody(r *apptest.Response, want string) bool {
-	if r.Error == nil {
-		return string(r.Body) == want
+func sameBody(r sample.Response, recorded string) bool {
+	if r.Status != http.StatusInternalServerError {
+		return r.Text() == recorded
 	}
-	var failure struct {
+	var got, want struct {
 		Error struct {
 			Message string
 			Details []struct{ Message string }
 		}
 	}
-	if json.Unmarshal([]byte(want), &failure) != nil ||
-		failure.Error.Message != r.Error.HTTPMessage {
-		return false
-	}
-	return len(failure.Error.Details) == 0 ||
-		r.Error.Details != nil && r.Error.Details.Reason == failure.Error.Details[0].Message
+	return json.Unmarshal(r.Body, &got) == nil && json.Unmarshal([]byte(recorded), &want) == nil &&
+		got.Error.Message == want.Error.Message &&
+		(len(want.Error.Details) == 0 || slices.Equal(got.Error.Details, want.Error.Details))
 }
 
-// Compares multi_auth's answers about callers with the recordings.
+// tokenHeader matches what depends on the key of a token's issuer.
+var tokenHeader = regexp.MustCompile(`("alg"|"kid"): "[^"]+"`)
+
+// Compares multi_auth's answers about callers with the recordings, apart from their keys.
 func TestRecordedCallers(t *testing.T) {
-	app := apptest.New(t, App())
-	jwt := &api.Caller{Policy: "jwt", JWT: &api.JWT{
-		KeyIssuer: "https://issuer.example.com/path",
-		Header:    []byte(`{"alg":"RS256","kid":"rsa-kid","typ":"JWT"}`),
-		Payload:   []byte(`{"exp":4102444800,"iss":"https://issuer.example.com/path","nbf":1,"sub":"alice"}`),
-	}}
-	signed := &api.Caller{
-		Policy: "user_cose_sign1", ID: user0.ID, Data: user0.Data, Cert: user0.Cert,
-		COSEContent: []byte("payload"),
-	}
-	callers := map[string]*api.Caller{
-		"09-auth.multi.anonymous":    {Policy: "no_auth"},
-		"09-auth.multi.jwt-and-user": user0,
-		"09-auth.multi.all-of":       {AllOf: []*api.Caller{jwt, user0, signed}},
+	app := sample.Start(t, App())
+	user0 := app.AddUser("user0", user0Data)
+	user0.Authorization = fixture.Must(app.Token(map[string]any{
+		"exp": int64(4102444800), "iss": "https://issuer.example.com/path", "nbf": 1, "sub": "alice",
+	}))(t).Authorization
+	var cert string
+	fixture.Check(t, app.Update(func(tx *kv.Tx) error {
+		cert, _ = tables.UserCerts.PEM(tx, user0.ID)
+		return nil
+	}))
+	callers := map[string]*testbed.Caller{
+		"09-auth.multi.anonymous": {}, "09-auth.multi.jwt-and-user": user0, "09-auth.multi.all-of": user0,
 	}
 	for _, r := range transcripts(t, "09-auth.json") {
 		caller, ok := callers[r.ID]
@@ -165,8 +157,13 @@ func TestRecordedCallers(t *testing.T) {
 			continue
 		}
 		delete(callers, r.ID)
-		got := app.Do(apptest.Request{Method: "POST", Target: "/multi_auth", Caller: caller})
-		fixture.Equal(t, got.Text(), r.Answer.text(), r.ID)
+		got := fixture.Must(app.Call(caller, testbed.Request{
+			Method: "POST", Target: "/app/multi_auth", Body: []byte("payload"),
+			Signed: strings.HasSuffix(r.ID, "all-of"),
+		}))(t)
+		want := strings.NewReplacer(user0ID, user0.ID, user0Cert, cert).Replace(r.Answer.text())
+		fixture.Equal(t, tokenHeader.ReplaceAllString(string(got.Body), "$1"),
+			tokenHeader.ReplaceAllString(want, "$1"), r.ID)
 	}
 	if len(callers) > 0 {
 		t.Errorf("not recorded: %v", callers)
@@ -174,33 +171,20 @@ func TestRecordedCallers(t *testing.T) {
 }
 
 func TestAdminOnly(t *testing.T) {
-	app := apptest.New(t, App())
+	app := sample.Start(t, App())
 	for data, want := range map[string]int{
 		`{"isAdmin":true}`: 200, `{"isAdmin":"true"}`: 403, `{}`: 403, `null`: 403,
 	} {
-		got := app.Do(apptest.Request{
-			Method: "POST", Target: "/log/private/admin_only", Body: `{"id":1,"msg":"x"}`,
-			Caller: &api.Caller{Policy: "user_cert", ID: "u", Data: []byte(data)},
-		})
-		if got.Status != want {
-			t.Errorf("%s: %d %s", data, got.Status, got.Text())
-		}
+		app.Expect(app.AddUser("u", data), want, "POST", "/log/private/admin_only", `{"id":1,"msg":"x"}`)
 	}
 }
 
 func TestClaims(t *testing.T) {
-	app := apptest.New(t, App())
-	post := func(body string) *apptest.Response {
-		return app.Do(apptest.Request{
-			Method: "POST", Target: "/log/public", Body: body, Caller: user0,
-		})
+	app := sample.Start(t, App())
+	claims := func(body string) ledger.Digest {
+		return app.Expect(app.AddUser("u", "null"), 200, "POST", "/log/public", body).Claims
 	}
-	const recorded = "b19f8edae2ee6c225b7278b289c2823ab9accfa225c5d67c4bef270b88ea55f0"
-	if r := post(`{"id":100,"msg":"version 1","record_claim":true}`); r.Claims == nil ||
-		fmt.Sprintf("%x", *r.Claims) != recorded {
-		t.Errorf("claims %x", r.Claims)
-	}
-	if r := post(`{"id":100,"msg":"version 1"}`); r.Claims != nil {
-		t.Errorf("claims without being asked: %x", *r.Claims)
-	}
+	asked := claims(`{"id":100,"msg":"version 1","record_claim":true}`)
+	fixture.Equal(t, fmt.Sprintf("%x", asked[:]), "b19f8edae2ee6c225b7278b289c2823ab9accfa225c5d67c4bef270b88ea55f0")
+	fixture.Equal(t, claims(`{"id":100,"msg":"version 1"}`), ledger.Digest{})
 }

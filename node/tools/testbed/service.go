@@ -7,6 +7,7 @@ package testbed
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"log/slog"
 	"slices"
@@ -44,6 +45,7 @@ type Service struct {
 	indexer  sync.WaitGroup
 	ledger   *memoryLedger
 	apps     *api.Apps
+	models   memoryModels
 	frontend *frontend.Frontend
 	log      *slog.Logger
 	clock    atomic.Int64       // milliseconds since 1970
@@ -54,7 +56,7 @@ var discardLog = slog.New(slog.DiscardHandler)
 
 // Start deploys an application on an empty ledger. Unless it fails, the caller must call Close.
 func Start(ctx context.Context, c Config) (s *Service, err error) {
-	s = &Service{apps: api.NewApps(), holders: map[string]*Caller{}}
+	s = &Service{apps: api.NewApps(), holders: map[string]*Caller{}, models: memoryModels{}}
 	s.clock.Store(startTime.UnixMilli())
 	if s.ledger, err = newMemoryLedger(s.Now); err != nil {
 		return nil, err
@@ -106,7 +108,7 @@ func (s *Service) newActor(c Config) (frontend.Actor, error) {
 		SNP:         cluster.ScriptVerifier(cluster.Verifiers(attest.FormatSNP, s.Now)),
 	}
 	if c.Native == nil {
-		h.Models = &models.Service{} // it finds no model on the ledger
+		h.Models = &models.Service{Store: s.models, Random: rand.Reader}
 		scripts := js.New(js.Config{Host: h, Apps: s.apps, Clock: s.Now, Trace: true})
 		return frontend.Actor{Name: "app", Dynamic: scripts}, nil
 	}
