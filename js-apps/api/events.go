@@ -14,6 +14,12 @@ var (
 	}
 )
 
+// EventObserver lets the node add to an event in its transaction.
+type EventObserver interface {
+	// NoteEmitted is called after each event to an account.
+	NoteEmitted(account string) error
+}
+
 // emitEvent implements concordat.events.emit(account, value, options).
 func emitEvent(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
 	it := owningInterpreter(i)
@@ -37,7 +43,11 @@ func emitEvent(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtim
 	if err != nil {
 		return i.Throw(runtime.InternalError, "Failed to get the time: "+err.Error())
 	}
-	if err := events.Emit(host.Tx, account, []byte(value), now, keep); err != nil {
+	err = events.Emit(host.Tx, account, []byte(value), now, keep)
+	if err == nil && host.Events != nil {
+		err = host.Events.NoteEmitted(account)
+	}
+	if err != nil {
 		return i.Throw(runtime.TypeError, "Failed to emit: "+err.Error())
 	}
 	if !it.chargeTx() {
@@ -70,7 +80,7 @@ func requireJSON(i *runtime.Isolate, v runtime.Value, what string) (text string,
 // exception is pending.
 func parseKeep(i *runtime.Isolate, options runtime.Value, keep *time.Duration) (ok bool) {
 	const wanted = "The options must be a plain object with the number keepSeconds"
-	if !options.IsPlain(i.Retained(objectProtoIndex)) && !options.IsPlain(runtime.Null) {
+	if !i.IsPlain(options, i.Retained(objectProtoIndex)) && !i.IsPlain(options, runtime.Null) {
 		i.Throw(runtime.TypeError, wanted)
 		return false
 	}

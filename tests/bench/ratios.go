@@ -38,8 +38,9 @@ type sectionRun struct {
 	plots  string // their folder; "" for none
 	// program is the concordat that the section sites runs.
 	program string
-	// buildBase returns this program as it was in baseVersion.
+	// buildBase returns this program as it was in baseVersion, or in baseName if that is set.
 	buildBase    func() (string, error)
+	baseName     string
 	shapes       []peers.Shape // of readers and writers
 	tableSizes   []int
 	transactions int // of the history
@@ -72,12 +73,13 @@ func (r sectionRun) printApps(w io.Writer) error {
 func (r sectionRun) measureAll() (list []*costRatio, err error) {
 	for _, measure := range []func() ([]*costRatio, error){
 		r.measureHandlers, r.measurePages, r.measureHotKeys, r.measureHistory, r.measureProofs,
+		r.measureOrgCert,
 	} {
 		more, failed := measure()
 		list, err = append(list, more...), errors.Join(err, failed)
 	}
 	if len(list) == 0 && err == nil {
-		err = fmt.Errorf("no row begins with %q: they begin with handlers, page, hot key, history or provable",
+		err = fmt.Errorf("no row begins with %q: they begin with handlers, page, hot key, history, provable or org_cert",
 			r.only)
 	}
 	return list, err

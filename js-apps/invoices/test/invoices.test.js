@@ -26,6 +26,40 @@ test("only the holder is warned, and no bank is named", (service) => {
   assert.equal(south.call("GET", "/app/events").json().events.length, 0);
 });
 
+test("all callers of a bank act for it, and read its events", (service) => {
+  const [server, clerk] = [service.orgCaller("north", "pay1"), service.orgCaller("north", "erin")];
+  const south = service.orgCaller("south", "pay1");
+  server.call("POST", `${PATH}/reserve`, forAMinute);
+  assert.equal(south.call("POST", `${PATH}/finance`).status, 409);
+  assert.equal(clerk.call("POST", `${PATH}/finance`).status, 200);
+  for (const reader of [server, clerk]) {
+    const { cursor, events } = reader.call("GET", "/app/events").json();
+    assert.deepEqual(events[0].value, { type: "duplicate", invoice });
+    assert.deepEqual(reader.call("GET", `/app/events?after=${cursor}`).json().events, []);
+  }
+  assert.deepEqual(south.call("GET", "/app/events").json().events, []);
+});
+
+test("a retry with a renewed certificate gets the first answer", (service) => {
+  const [old, renewed] = [service.orgCaller("north", "pay1"), service.orgCaller("north", "pay1")];
+  const headers = { "idempotency-key": crypto.randomUUID() };
+  assert.notEqual(renewed.id, old.id);
+  assert.equal(old.call("POST", `${PATH}/finance`, { headers }).status, 200);
+  assert.equal(renewed.call("POST", `${PATH}/finance`, { headers }).status, 200);
+});
+
+test("only its bank gets the proof that a reservation has expired", (service) => {
+  const [north, south] = [service.orgCaller("north", "pay1"), service.orgCaller("south", "pay1")];
+  const headers = { "x-concordat-wait": "committed+proof" };
+  north.call("POST", `${PATH}/reserve`, forAMinute);
+  service.advanceTime(60_000);
+  const path = `/app/events?event=${north.call("GET", "/app/events").json().events[0].cursor}`;
+  const proven = north.call("GET", path, { headers });
+  assert.deepEqual(proven.json(), { type: "expired", invoice });
+  assert.ok(proven.headers["x-concordat-proof"]);
+  assert.equal(south.call("GET", path, { headers }).status, 410);
+});
+
 test("a retry gets the first answer, and warns nobody again", (service) => {
   const [north, south] = [service.user("north"), service.user("south")];
   const headers = { "idempotency-key": crypto.randomUUID() };
@@ -62,14 +96,34 @@ test("a reservation holds until it expires", (service) => {
   assert.equal(south.call("POST", `${PATH}/finance`).status, 200);
 });
 
-test("financing outlasts the reservation", (service) => {
+test("financing cancels the end of the reservation", (service) => {
   const north = service.user("north");
   north.call("POST", `${PATH}/reserve`, forAMinute);
   north.call("POST", `${PATH}/finance`);
-  const [job] = service.advanceTime(60_000);
-  assert.ok(job.done);
+  assert.deepEqual(service.advanceTime(60_000), []);
   assert.equal(north.call("GET", PATH).json().status, "financed");
   assert.deepEqual(north.events(), []);
+});
+
+test("a reservation ends after an update of the app", (service) => {
+  const north = service.user("north");
+  north.call("POST", `${PATH}/reserve`, forAMinute);
+  service.deploy(".");
+  service.advanceTime(60_000);
+  assert.deepEqual(north.events(), [{ type: "expired", invoice }]);
+});
+
+test("a statement comes once at 16:00 in Zurich, also when the clocks change", (service) => {
+  const north = service.user("north");
+  const hour = 3_600_000;
+  for (const cutOff of ["2026-03-29T14:00:00Z", "2026-10-25T15:00:00Z"].map(Date.parse)) {
+    service.setTime(cutOff - 20 * hour);
+    for (const letter of "ab") north.call("POST", `${PATH}${cutOff}${letter}/finance`);
+    assert.equal(service.setTime(cutOff - 1).length, 0);
+    assert.equal(service.setTime(cutOff).length, 1);
+    assert.equal(service.advanceTime(20 * hour).length, 0);
+    assert.deepEqual(north.events(), [{ type: "statement", financed: 2 }]);
+  }
 });
 
 test("bad input and the wrong callers are refused", (service) => {

@@ -5,15 +5,19 @@
 // not on the size of the memory.
 package image
 
-import "unsafe"
+import (
+	"bytes"
+	"unsafe"
+)
 
 // PageSize divides the length of all memory given to Save.
 const PageSize = 4096
 
 // Image is the saved content of some memory. It is used by one goroutine at a time.
 type Image struct {
-	regions []region
-	tracker *writeTracker // nil if everything is copied
+	regions   []region
+	tracker   *writeTracker // nil if everything is copied
+	backwards bool          // the direction of the last copy
 }
 
 // region is one sequence of pages.
@@ -46,13 +50,41 @@ func Save(memory [][]byte) *Image {
 	return m
 }
 
+// Relocate tells the image that its memory has moved. The parts have the same sizes as before, and
+// none is empty. Writes are no longer watched.
+func (m *Image) Relocate(memory [][]byte) {
+	regions := m.regions
+	for k := range regions {
+		regions[k].mem = memory[k]
+		if m.tracker != nil {
+			regions[k].saved = bytes.Clone(regions[k].saved)
+		}
+	}
+	m.Drop()
+	m.regions = regions
+}
+
 // Restore restores all of the content.
 func (m *Image) Restore() {
 	if m.tracker != nil && m.tracker.restoreWritten(m.regions) {
 		return
 	}
+	// The processor's cache still has the end of the last copy, so this one begins there.
+	m.backwards = !m.backwards
 	for _, p := range m.regions {
-		copy(p.mem, p.saved)
+		if m.backwards {
+			p.copyBackwards()
+		} else {
+			copy(p.mem, p.saved)
+		}
+	}
+}
+
+func (p region) copyBackwards() {
+	const pieceBytes = 32 << 10
+	for end := len(p.saved); end > 0; end -= pieceBytes {
+		start := max(end-pieceBytes, 0)
+		copy(p.mem[start:end], p.saved[start:end])
 	}
 }
 

@@ -55,6 +55,7 @@ func (a *App) callHandler(c *frontend.Context, h *api.Host) error {
 	o := a.Options(c)
 	a.provideForEndpoint(h, m, c)
 	h.Time, h.Log, h.OmitRequestLines = c, a.logScriptLine, a.cfg.OmitRequestLines
+	h.Events = c
 	e := api.Endpoint{
 		Module: m.Module, Function: m.Function, Method: c.Req.Method, Route: c.Endpoint.FullPath(),
 		ReuseKey: m.reuseKey(),
@@ -175,6 +176,9 @@ func identityToCaller(id *frontend.Identity) *api.Caller {
 	p := &api.Caller{
 		Policy: id.Policy, ID: id.ID, Account: id.Account, Data: canonicalJSON(id.Data),
 		Cert: id.CertPEM,
+	}
+	if id.Org != nil {
+		p.Organisation, p.Subject = id.Org.Organisation, id.Org.Subject
 	}
 	if id.Signed != nil {
 		p.COSEContent = id.Signed.Content

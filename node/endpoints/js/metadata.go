@@ -42,6 +42,7 @@ type endpointMetadata struct {
 	// IdempotencyKey, Provable and SignedTarget are Concordat's own too.
 	IdempotencyKey json.RawMessage `json:"idempotency_key"`
 	Provable       json.RawMessage `json:"provable"`
+	Events         json.RawMessage `json:"serve_events"`
 	SignedTarget   json.RawMessage `json:"signed_target"`
 }
 
@@ -141,7 +142,7 @@ func (a *App) parseEndpoint(key string, row []byte) (frontend.Endpoint, bool) {
 		Verb: verb, Path: path, Mode: modes[m.Mode], Forwarding: forwardings[m.Forwarding],
 		Redirect: m.redirectStrategy(),
 		Hidden:   m.Hidden, Data: m, Handler: a.handleRequest,
-		SignedTarget: m.demandsSignedTarget(),
+		SignedTarget: m.demandsSignedTarget(), App: a.identifyApp,
 	}
 	if e.Mode == frontend.Historical {
 		e.Handler = a.handleHistorical
@@ -155,7 +156,11 @@ func (a *App) parseEndpoint(key string, row []byte) (frontend.Endpoint, bool) {
 	}
 	if serves {
 		m.Await = []byte("true") // otherwise the promise of a refusal would admit the reader
-		e.ServeEvents()
+		if bundle.IsForOrganisation(m.Events) {
+			e.ServeOrganisationEvents()
+		} else {
+			e.ServeEvents()
+		}
 	}
 	if e.Auth, e.Broken = a.resolvePolicies(m.Policies); e.Broken == nil {
 		m.indexed, e.Broken = bundle.ParseIndexedMaps(m.Indexed)

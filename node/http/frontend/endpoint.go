@@ -115,6 +115,8 @@ type Endpoint struct {
 	Authorize func(*Context) error
 	// Idempotency answers the repeat of a write with the first response; nil to run it again.
 	Idempotency *Idempotency
+	// App names the application in the proofs of the events that the endpoint emits. It may be nil.
+	App func(*Context) answer.App
 	// ProvenApp makes the endpoint provable, and names its application as the request's transaction
 	// sees it; nil for other endpoints.
 	ProvenApp func(*Context) answer.App
@@ -124,6 +126,7 @@ type Endpoint struct {
 	Style *Style
 
 	servesEvents bool // see ServeEvents
+	sharesEvents bool // see ServeOrganisationEvents
 
 	fullPath string    // with the actor's prefix; what accepted_endpoints matches
 	protocol *Protocol // that it belongs to; nil for an endpoint of the actor itself
@@ -238,6 +241,8 @@ type Identity struct {
 	Data    []byte // user or member data as stored JSON; nil when there is none
 	JWT     *JWT
 	Signed  *Signed
+	// Org is set by org_cert, and by an all_of with it.
+	Org *OrgCaller
 	// Names and Each are set by all_of: the policies in sorted order, and the result of each.
 	Names []string
 	Each  map[string]*Identity
@@ -245,10 +250,14 @@ type Identity struct {
 	Extra any
 }
 
-// stableID is ID, except that a user keeps that of its first certificate. Stored keys of
+// OrgCaller is the holder of a certificate that an organisation's authority has issued.
+type OrgCaller struct{ Organisation, Subject string }
+
+// stableID is ID, or the account of a caller who can renew its certificate. Stored keys of
 // idempotency are digests of it.
 func (id *Identity) stableID() string {
-	if id.Account != "" && (id.Policy == "user_cert" || id.Policy == "user_cose_sign1") {
+	renews := id.Policy == "user_cert" || id.Policy == "user_cose_sign1" || id.Org != nil
+	if renews && id.Account != "" {
 		return id.Account
 	}
 	return id.ID

@@ -60,6 +60,9 @@ func (a *app) receiptVerifyCmd() *cobra.Command {
 			"  concordat receipt verify tool.tgz.cose --service-cert service_cert.pem --file tool.tgz",
 		Args: exactArgs(1, "the receipt's file, or -"),
 		RunE: func(c *cobra.Command, args []string) error {
+			if err := a.checkFlagRules(c, receiptRules); err != nil {
+				return err
+			}
 			if err := f.proof.load(c); err != nil {
 				return err
 			}
@@ -150,6 +153,8 @@ type receiptReport struct {
 	Statement bool `json:"transparent_statement,omitempty"`
 	// About is the result of --file.
 	About *statementReport `json:"statement,omitempty"`
+	// Event is what the proof of an event proves.
+	Event *eventReport `json:"event,omitempty"`
 	// Answer is what the proof of an answer proves.
 	Answer  *answerReport `json:"answer,omitempty"`
 	anchors string
@@ -236,7 +241,16 @@ func (a *app) verifyReceipt(f receiptFlags, name string) error {
 	if !v.Claims.IsZero() {
 		out.Claims = v.Claims.Hex()
 	}
-	return a.print(out, func(w io.Writer) { out.writeText(w, escape.Line(name)) })
+	return a.print(out.forJSON(), func(w io.Writer) { out.writeText(w, escape.Line(name)) })
+}
+
+// forJSON keeps a script from taking an event for an answer.
+func (v *receiptReport) forJSON() receiptReport {
+	out := *v
+	if v.Answer != nil && v.Answer.event != nil {
+		out.Answer, out.Event = nil, v.Answer.event
+	}
+	return out
 }
 
 // withReceiptExitCode tells a receipt that is false from a file that is no receipt.

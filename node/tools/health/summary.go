@@ -63,6 +63,8 @@ type Summary struct {
 	// Jobs is set while jobs fail or are late, and Time while a clock disagrees with the ledger.
 	Jobs string `json:"jobs,omitempty"`
 	Time string `json:"time,omitempty"`
+	// Engine is set if a node says that its JavaScript engine is not confined.
+	Engine string `json:"engine,omitempty"`
 	// Firmware is set while a node's host lacks a fix that AMD has published.
 	Firmware string `json:"firmware,omitempty"`
 
@@ -130,6 +132,7 @@ func Summarize(f *Facts, now time.Time) *Summary {
 	s.judgeTime(f)
 	s.judgeJobs(&f.Time.Jobs)
 	s.noteRecovery(f)
+	s.noteEngines(f)
 	s.listDuties(f)
 	s.listTasks(f)
 	s.noteWarnings(f, describeExpiringUsers(f, now) != "")
@@ -269,7 +272,7 @@ func judgeFollower(f *Facts, now time.Time) (Severity, string) {
 		return Behind, "your follower's status cannot be read: " + quote(f.FollowerFault)
 	}
 	alerts := slices.DeleteFunc(slices.Clone(f.Follower.Alerts),
-		func(a alert.Alert) bool { return a.Kind == alert.Vote || isUserExpiry(a) })
+		func(a alert.Alert) bool { return a.Kind == alert.Vote || isCallerExpiry(a) })
 	if i := slices.IndexFunc(alerts, func(a alert.Alert) bool { return a.Kind.IsCritical() }); i >=
 		0 {
 		return Critical, "your follower alerts: " + quote(alerts[i].Text)
@@ -291,6 +294,10 @@ func judgeFollower(f *Facts, now time.Time) (Severity, string) {
 func (s *Summary) judgeCertificates(f *Facts, now time.Time) {
 	due := certs.Warnings(listCertificates(f), now)
 	users := describeExpiringUsers(f, now)
+	if authorities := describeExpiringAuthorities(f, now); authorities != "" {
+		users = strings.TrimSuffix(authorities+"; "+users, "; ")
+		s.report(Notice, "an organisation's authority needs renewal")
+	}
 	if len(due) == 0 {
 		s.Certificates = cmp.Or(users, "none expires soon")
 		return

@@ -31,6 +31,8 @@ type bridgeArgs struct {
 	Request    testbed.Request
 	Millis     int64
 	Key, Value []byte
+
+	Organisation string
 }
 
 func newBridge(s *testbed.Service, read func(string) (*bundle.Bundle, error)) *bridge {
@@ -49,6 +51,9 @@ func (b *bridge) globals() api.Globals {
 		"get":     b.getRow,
 		"set":     b.setRow,
 		"deploy":  b.deploy,
+		"orgCaller": func(a bridgeArgs) (any, error) {
+			return b.addCaller(s.OrgCaller(a.Organisation, a.Name))
+		},
 	} {
 		functions[name] = func(_ *kv.Tx, texts []string) (any, error) {
 			var a bridgeArgs
