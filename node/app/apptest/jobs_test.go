@@ -13,7 +13,7 @@ import (
 // withJob returns an application whose one endpoint takes jobs and requests.
 func withJob(handler app.Handler, options ...app.Option) func(*app.App) error {
 	return func(a *app.App) error {
-		a.Post("/job", handler, append(options, app.Auth(app.Scheduler, app.NoAuth))...)
+		a.Handle("POST", "/job", handler, append(options, app.Auth(app.Scheduler, app.NoAuth))...)
 		return nil
 	}
 }
