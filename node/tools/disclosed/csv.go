@@ -108,11 +108,26 @@ func mayBeFormula(text string) bool {
 	return size > 0 && (strings.ContainsRune("=+-@#＝＋－＠ ", first) || !unicode.IsPrint(first))
 }
 
-// mayBeConverted reports whether a text resembles a number, a numeric date or a truth value.
+// dateWords are the English words that a spreadsheet reads in a date or time.
+var dateWords = strings.Fields(`jan january feb february mar march apr april may jun june jul july
+	aug august sep sept september oct october nov november dec december am pm`)
+
+// mayBeConverted reports whether a text resembles a number, a date, a time or a truth value.
 func mayBeConverted(text string) bool {
-	isOther := func(r rune) bool {
-		return !unicode.IsDigit(r) && !strings.ContainsRune(" .,:/%()+-eET$€£¥", r)
+	text = strings.ToLower(strings.TrimSpace(text))
+	if !strings.ContainsFunc(text, unicode.IsDigit) {
+		return text == "true" || text == "false"
 	}
-	return !strings.ContainsFunc(text, isOther) && strings.ContainsFunc(text, unicode.IsDigit) ||
-		strings.EqualFold(text, "true") || strings.EqualFold(text, "false")
+	isNumeric := func(r rune) bool {
+		return unicode.In(r, unicode.Digit, unicode.White_Space, unicode.Sc) ||
+			strings.ContainsRune(".,:/%()+-", r)
+	}
+	for word := range strings.FieldsFuncSeq(text, isNumeric) {
+		// An exponent follows an e, and the time of a date follows a T.
+		isInfix := word == "e" || word == "t" && text[0] != 't'
+		if !isInfix && !slices.Contains(dateWords, word) {
+			return false
+		}
+	}
+	return true
 }

@@ -2,6 +2,7 @@ package disclosed
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
@@ -23,7 +24,7 @@ func JSONLines(w io.Writer) (func(*Record) error, error) {
 
 // Export writes the gaps in the period, and then the rows, of the chain that the folder has. The
 // file appears whole or not at all, and only its owner may read it.
-func (f Folder) Export(chain *Chain, path string, format Format) error {
+func (f Folder) Export(ctx context.Context, chain *Chain, path string, format Format) error {
 	temp, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {
 		return err
@@ -31,7 +32,7 @@ func (f Folder) Export(chain *Chain, path string, format Format) error {
 	defer os.Remove(temp.Name())
 	defer temp.Close()
 	w := bufio.NewWriter(temp)
-	if err := f.writeRecords(chain, w, format); err != nil {
+	if err := f.writeRecords(ctx, chain, w, format); err != nil {
 		return err
 	}
 	if err := w.Flush(); err != nil {
@@ -41,7 +42,7 @@ func (f Folder) Export(chain *Chain, path string, format Format) error {
 }
 
 // writeRecords verifies the pages again while it reads them.
-func (f Folder) writeRecords(chain *Chain, w io.Writer, format Format) error {
+func (f Folder) writeRecords(ctx context.Context, chain *Chain, w io.Writer, format Format) error {
 	write, err := format(w)
 	if err != nil {
 		return err
@@ -60,7 +61,7 @@ func (f Folder) writeRecords(chain *Chain, w io.Writer, format Format) error {
 				return err
 			}
 		}
-		return nil
+		return context.Cause(ctx)
 	})
 	if err == nil && (written.Pages != chain.Pages || written.Rows != chain.Rows) {
 		return errors.New("the pages changed while they were read: run one command at a time")

@@ -2,6 +2,7 @@ package disclosed
 
 import (
 	"bytes"
+	"context"
 	"encoding/csv"
 	"fmt"
 	"io"
@@ -47,10 +48,12 @@ func TestTextStaysText(t *testing.T) {
 	for _, text := range []string{
 		"=1+1", "+A1", "-A1", "@SUM(A1)", "\t=A1", "\r=A1", "\n=A1", " =A1", "\u200b=A1", "＝A1",
 		"#N/A", "'a", "0012", "1e5", "3/4", "2026-03-01", "50%", "TRUE",
+		"SEPT2", "March 2026", "1-dec", "Oct 4, 2026 9:30 am", "5 PM", "true ", "1\u00a0000",
+		"2026-03-01T09:30",
 	} {
 		fixture.Equal(t, string(appendText(nil, text)), `,"'`+text+`"`)
 	}
-	for _, text := range []string{"", "rent-1", "a=1", "Müller, 5 €", "e"} {
+	for _, text := range []string{"", "rent-1", "a=1", "Müller, 5 €", "e", "May", "Martin 2", "t7"} {
 		fixture.Equal(t, string(appendText(nil, text)), `,"`+text+`"`)
 	}
 }
@@ -86,10 +89,14 @@ func TestAnExportNamesItsGapsAndAppearsWhole(t *testing.T) {
 	v := loadVectors(t)
 	folder, dir := v.folder(t, "1", "huge-row", "3"), t.TempDir()
 	chain, file := fixture.Must(folder.Walk(ignorePage))(t), filepath.Join(dir, "rows.jsonl")
-	fixture.Fails(t, v.folder(t, "1").Export(chain, file, JSONLines), "the pages changed")
+	fixture.Fails(t, v.folder(t, "1").Export(t.Context(), chain, file, JSONLines),
+		"the pages changed")
+	stopped, stop := context.WithCancel(t.Context())
+	stop()
+	fixture.Fails(t, folder.Export(stopped, chain, file, JSONLines), context.Canceled)
 	fixture.Equal(t, len(fixture.Must(os.ReadDir(dir))(t)), 0)
 
-	fixture.Check(t, folder.Export(chain, file, JSONLines))
+	fixture.Check(t, folder.Export(t.Context(), chain, file, JSONLines))
 	lines := strings.Split(string(fixture.File(t, file)), "\n")
 	fixture.Equal(t, len(lines), 10)
 	fixture.SlicesEqual(t, lines[:2], []string{

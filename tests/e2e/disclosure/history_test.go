@@ -55,6 +55,7 @@ func TestRekeysRecoveriesArchivesAndLostFiles(t *testing.T) {
 	r := newReader(t, fixture.Must(n.URL())(t), s.CertFile())
 	s.Pass(n, drill.App(), s.OpenAction(), r.grant(longAgo, farAhead, farAhead, "records"))
 	s.WaitOpen()
+	r.fetch("early").Exits(0)
 	for _, action := range []string{"ledger_chunk", "ledger_chunk", "ledger_rekey", "snapshot"} {
 		s.WriteValues(n, 3)
 		s.Pass(n, drill.Action{Name: "trigger_" + action})
@@ -89,6 +90,8 @@ func TestRekeysRecoveriesArchivesAndLostFiles(t *testing.T) {
 	r.expectNoFile("gap.csv")
 
 	recoverFrom(drill.NodeFiles{Snapshots: files.Snapshots})
+	// No gap can stand for the signature that ties saved pages to this history.
+	r.fetch("early", "--allow-gaps").Exits(3).PrintsStderr("fetch into a new folder")
 	r.fetch("snapshot").Exits(4).Prints("INCOMPLETE", "recovered without their ledger files")
 	s.Pass(n, r.grant(awaitNextSecond(), farAhead, farAhead, "records"))
 	r.fetch("later").Exits(0).Prints("the gaps are outside the period", "seqnos 1 to ")

@@ -3,6 +3,7 @@
 package disclosure
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -45,6 +46,20 @@ func (e *tableExport) validate() error {
 	return nil
 }
 
+// writeFile catches signals, which would otherwise leave private rows in a temporary file.
+func (e *tableExport) writeFile(folder disclosed.Folder, chain *disclosed.Chain) error {
+	format := disclosed.JSONLines
+	if e.hasExtension(".csv") {
+		format = e.columns.CSV
+	}
+	ctx, stop := cmdutil.CancelOnSignal(context.Background())
+	defer stop()
+	if err := folder.Export(ctx, chain, e.file, format); err != nil {
+		return fmt.Errorf("%s was not written: %w", e.file, err)
+	}
+	return nil
+}
+
 // newPageVisitor returns the function that collects the columns of pages, and prints progress.
 func (a app) newPageVisitor(e *tableExport) func(*disclosed.Page) error {
 	var printedAt time.Time
@@ -66,6 +81,7 @@ func (a app) newPageVisitor(e *tableExport) func(*disclosed.Page) error {
 // Values of chainReport.Verdict.
 const (
 	verdictComplete    = "complete"
+	verdictSoFar       = "complete-so-far"
 	verdictGapsOutside = "gaps-outside-period"
 	verdictIncomplete  = "incomplete"
 )
@@ -89,10 +105,13 @@ func newChainReport(chain *disclosed.Chain) *chainReport {
 		Through: chain.Last.Signature, Pages: chain.Pages, Rows: chain.Rows,
 		Gaps: append([]disclosed.Gap{}, chain.Gaps...),
 	}
-	if len(chain.GapsInPeriod()) > 0 {
+	switch {
+	case len(chain.GapsInPeriod()) > 0:
 		r.Verdict = verdictIncomplete
-	} else if len(chain.Gaps) > 0 {
+	case len(chain.Gaps) > 0:
 		r.Verdict = verdictGapsOutside
+	case !r.PeriodEnded: // the pages of a later fetch may have been dropped
+		r.Verdict = verdictSoFar
 	}
 	return r
 }
@@ -103,12 +122,8 @@ func (a app) exportAndReport(e *tableExport, folder disclosed.Folder, c *disclos
 	}
 	r := newChainReport(c)
 	if e.file != "" && (r.Verdict != verdictIncomplete || e.allowGaps) {
-		format := disclosed.JSONLines
-		if e.hasExtension(".csv") {
-			format = e.columns.CSV
-		}
 		fmt.Fprintf(a.Err, "writing %s\n", escape.Line(e.file))
-		if err := folder.Export(c, e.file, format); err != nil {
+		if err := e.writeFile(folder, c); err != nil {
 			return err
 		}
 		r.File = e.file

@@ -68,7 +68,7 @@ func (a app) runFetch(ctx context.Context, f *fetchFlags, dir string) error {
 	visit := a.newPageVisitor(&f.export)
 	chain, err := folder.Walk(visit)
 	if err != nil {
-		return fmt.Errorf("%w. To fetch anew, remove that page and all after it", err)
+		return fmt.Errorf("%w. If the service was recovered since, give --service-cert its ca_cert.pem, or a file with its old and new certificates. Otherwise fetch into a new folder", err)
 	}
 	if last := chain.Last; last != nil {
 		if last.Grant != f.grant || last.Table != f.table {
@@ -81,17 +81,19 @@ func (a app) runFetch(ctx context.Context, f *fetchFlags, dir string) error {
 		AllowGaps: f.export.allowGaps, Visit: visit,
 	}
 	if err := fetcher.Fetch(ctx, chain); err != nil {
-		return f.addAdvice(err)
+		return f.addAdvice(err, chain)
 	}
 	return a.exportAndReport(&f.export, folder, chain)
 }
 
 // addAdvice says what a reader can do about a fetch that failed.
-func (f *fetchFlags) addAdvice(err error) error {
+func (f *fetchFlags) addAdvice(err error, chain *disclosed.Chain) error {
 	response, ok := errors.AsType[*client.ServiceError](err)
 	switch {
 	case ok && response.Code == "HistoryUnavailable" && !f.export.allowGaps:
 		return fmt.Errorf("%w Then run this command again, or go on now with --allow-gaps", err)
+	case ok && response.Code == "HistoryUnavailable" && chain.Last != nil:
+		return fmt.Errorf("%w The saved pages cannot be continued without transaction %d: if that is lost, fetch into a new folder", err, chain.Last.Signature.Seqno)
 	case ok && response.Code == "ResourceNotFound":
 		return fmt.Errorf("%w Nodes before 0.5.0 serve no disclosures: have them upgraded", err)
 	}

@@ -64,7 +64,7 @@ func (f *proveFlags) parse() (err error) {
 func (f *proveFlags) matches(row *disclosure.Row) bool {
 	return (f.id.Seqno == 0 || f.id.Seqno == row.Seqno) &&
 		(f.id.View == 0 || f.id.View == row.View) &&
-		(!f.hasKey || f.key == rowtext.Format(row.Key))
+		(!f.hasKey || f.key == rowtext.Format(row.Key) || f.key == fmt.Sprintf("%#x", row.Key))
 }
 
 func (a app) runProve(f *proveFlags, dir string) error {
