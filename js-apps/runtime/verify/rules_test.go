@@ -167,8 +167,8 @@ func TestLayoutIsThatOfARegion(t *testing.T) {
 	fixture.SlicesEqual(t,
 		[]uintptr{guardBytes, baseField, maskField, firstWritable, libcField, lastReadable},
 		[]uintptr{
-			region.Guard, unsafe.Offsetof(r.Mem), unsafe.Offsetof(r.Mask), unsafe.Offsetof(r.Halted),
-			unsafe.Offsetof(r.Libc), unsafe.Offsetof(r.RareAreStale),
+			region.Guard, unsafe.Offsetof(r.Mem), unsafe.Offsetof(r.Mask),
+			unsafe.Offsetof(r.Halted), unsafe.Offsetof(r.Libc), unsafe.Offsetof(r.RareAreStale),
 		})
 }
 

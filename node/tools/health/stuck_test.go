@@ -72,7 +72,7 @@ func TestStuckNodesAreNamed(t *testing.T) {
 			},
 		},
 		"only the node itself knows": {
-			func(f *Facts) { f.SelfReports = []SelfReport{{bob, stalled("flush")}} },
+			func(f *Facts) { f.SelfReports = []SelfReport{{ID: bob, Report: stalled("flush")}} },
 			"bob:flush", []string{"2 of 3 alive"},
 		},
 		"an unread log leaves the quorum": {
@@ -90,7 +90,7 @@ func TestStuckNodesAreNamed(t *testing.T) {
 			f.Progress[1].SilentMillis, f.Progress[2].Report = nil, stalled("disk")
 		}, "carol:disk", []string{"1 of 3 alive, 0 failures left; bob's node is silent"}},
 		"a node that was replaced": {
-			func(f *Facts) { f.SelfReports = []SelfReport{{"old", stalled("disk")}} },
+			func(f *Facts) { f.SelfReports = []SelfReport{{ID: "old", Report: stalled("disk")}} },
 			"", []string{"all is well"},
 		},
 		"writes wait, and no node is stuck": {
@@ -116,11 +116,11 @@ func TestStuckNodesAreNamed(t *testing.T) {
 		}, "", []string{"open, but writes wait 7s for their commit\n"}},
 		"no primary": {func(f *Facts) {
 			f.Network.Primary, f.Progress = "", nil
-			f.SelfReports = []SelfReport{{alice, stalled("processor")}}
+			f.SelfReports = []SelfReport{{ID: alice, Report: stalled("processor")}}
 		}, "alice:processor", []string{"no primary; alice's node aaaaaaaa… is stuck (processor)"}},
 		"asked at the site whose link is stuck": {func(f *Facts) {
 			f.Progress, f.IsPrimarySilent, f.Fault = nil, true, io.EOF
-			f.SelfReports = []SelfReport{{carol, stalled("link")}}
+			f.SelfReports = []SelfReport{{ID: carol, Report: stalled("link")}}
 			f.Work = []Work{{ID: alice, Fault: io.EOF}, {ID: bob, Fault: io.EOF}, {ID: carol}}
 		}, "carol:link", []string{"open, but carol's node cccccccc… is stuck (link)"}},
 		"standby": {
@@ -128,7 +128,9 @@ func TestStuckNodesAreNamed(t *testing.T) {
 			[]string{"all is well", "1 failure left; bob's node bbbbbbbb… is on standby\n"},
 		},
 		"a primary on standby": {
-			func(f *Facts) { f.SelfReports = []SelfReport{{alice, Report{Standby: true}}} }, "",
+			func(f *Facts) {
+				f.SelfReports = []SelfReport{{ID: alice, Report: Report{Standby: true}}}
+			}, "",
 			[]string{"is on standby, but leads until another node can"},
 		},
 	} {
