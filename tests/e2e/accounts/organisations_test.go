@@ -105,7 +105,7 @@ func (c caller) proveEvent(url, cursor string, trusted []byte) *client.Verified 
 func TestOrganisations(t *testing.T) {
 	s := service.Start(t, service.Options{
 		Nodes: 2, App: service.WriteApp(t, orgMetadata, orgModule), Bare: true,
-		ElectionTimeout: 20 * time.Second, // an election would end the open connections
+		ElectionTimeout: 5 * time.Second, // an election would end the open connections
 		Adjust: func(_ int, config map[string]any) {
 			service.Interfaces(config)["two"] = map[string]any{
 				"bind_address": "127.0.0.1:0", "app_protocol": "HTTP2",
@@ -126,7 +126,7 @@ func TestOrganisations(t *testing.T) {
 }
 
 func deploy(s *service.Service, dir string) {
-	fixture.Check(s, s.Deploy(s.Context(), fixture.Must(bundle.Build(dir))(s)))
+	pass(s, "set_js_app", service.Args{"bundle": fixture.Must(bundle.Build(dir))(s)})
 }
 
 func testBothPartiesGetProofs(s *service.Service, north, south bank) {
