@@ -195,7 +195,7 @@ class DateTimeFormat {
   }
 }
 
-/** @type {Record<string, [required: string[], defaults: Options]>} */
+/** @type {Options} The last two arguments of resolveOptions, for each method of Date. */
 const METHODS = {
   toLocaleString: [[...DATE_FIELDS, ...TIME_FIELDS], { ...NUMERIC_DATE, ...NUMERIC_TIME }],
   toLocaleDateString: [DATE_FIELDS, NUMERIC_DATE],
@@ -209,7 +209,8 @@ const METHODS = {
 function formatDate(method, date, locales, options) {
   const [time, locale] = [Date.prototype.getTime.call(date), chooseLocale(locales)];
   if (Number.isNaN(time) || (!locale && options === undefined)) return undefined;
-  return format(resolveOptions(locale, options, ...METHODS[method]), time);
+  const [required, defaults] = METHODS[method];
+  return format(resolveOptions(locale, options, required, defaults), time);
 }
 
 /** @param {Host} given */
