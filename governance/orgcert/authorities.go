@@ -9,6 +9,7 @@ import (
 	"bytes"
 	"crypto"
 	"crypto/x509"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -32,7 +33,8 @@ type Authorities struct {
 
 type votedCert struct {
 	*x509.Certificate
-	owner string
+	owner  string
+	isRoot bool
 }
 
 // Read returns the authorities of a state. A voted certificate that another one of its organisation
@@ -42,14 +44,13 @@ func Read(tx *kv.Tx) *Authorities {
 	tables.OrgAuthorities.EachReadable(tx, func(name, text string) {
 		certs, _ := parseAuthority(name, text) // a row that CheckVote would refuse admits nobody
 		for _, cert := range certs {
-			a.voted = append(a.voted, votedCert{cert, name})
-			issuedIt := func(c *x509.Certificate) bool {
-				return !haveOneKey(c, cert) && hasIssued(c, cert)
-			}
-			if slices.ContainsFunc(certs, issuedIt) {
-				a.intermediates.AddCert(cert)
-			} else {
+			isRoot := !slices.ContainsFunc(certs,
+				func(c *x509.Certificate) bool { return isAbove(c, cert) })
+			a.voted = append(a.voted, votedCert{cert, name, isRoot})
+			if isRoot {
 				a.roots.AddCert(cert)
+			} else {
+				a.intermediates.AddCert(cert)
 			}
 		}
 	})
@@ -101,7 +102,43 @@ func CheckVote(tx *kv.Tx, name string, now time.Time) error {
 			return err
 		}
 	}
+	if err := all.checkRootsUnrevoked(tx, name); err != nil {
+		return err
+	}
 	return checkNameDistinct(tx, name)
+}
+
+// checkRootsUnrevoked refuses to make a root of an issuer that the former authority has revoked.
+// No chain would pass that revocation any more.
+func (a *Authorities) checkRootsUnrevoked(tx *kv.Tx, name string) error {
+	var text string
+	row, _ := tx.Map(tables.OrgAuthoritiesTable).Before([]byte(name))
+	_ = json.Unmarshal(row, &text) // a new name has no former certificates
+	former, _ := parseAuthority(name, text)
+	for _, v := range a.voted {
+		if v.owner == name && v.isRoot && isRevokedUnder(tx, former, v.Certificate) {
+			return fmt.Errorf("%s is revoked, or its issuer is: leave it out",
+				describe(v.Certificate))
+		}
+	}
+	return nil
+}
+
+// isRevokedUnder reports whether some issuers have revoked a certificate, or one of them above it.
+func isRevokedUnder(tx *kv.Tx, issuers []*x509.Certificate, cert *x509.Certificate) bool {
+	reached := []*x509.Certificate{cert}
+	for i := 0; i < len(reached); i++ {
+		for _, issuer := range issuers {
+			switch {
+			case !isAbove(issuer, reached[i]):
+			case isRevoked(tx, issuer, reached[i]):
+				return true
+			case !slices.Contains(reached, issuer):
+				reached = append(reached, issuer)
+			}
+		}
+	}
+	return false
 }
 
 // checkUnrelated refuses a certificate with which one organisation could speak for another.
@@ -144,6 +181,11 @@ func haveOneKey(a, b *x509.Certificate) bool {
 
 func hasIssued(issuer, cert *x509.Certificate) bool {
 	return bytes.Equal(issuer.RawSubject, cert.RawIssuer) && cert.CheckSignatureFrom(issuer) == nil
+}
+
+// isAbove is hasIssued, but no certificate is above one with its own key.
+func isAbove(issuer, cert *x509.Certificate) bool {
+	return !haveOneKey(issuer, cert) && hasIssued(issuer, cert)
 }
 
 func describe(cert *x509.Certificate) string {

@@ -254,6 +254,44 @@ func TestARootRevokesAnIssuerEvenIfMembersVotedForIt(t *testing.T) {
 	fixture.Fails(t, w.revoke("north", issuer.Revoke(t, second)), `"issuer" is revoked`)
 }
 
+func TestAChangeOfTheRootBringsNoRevokedIssuerBack(t *testing.T) {
+	w := newWorld(t)
+	stolen, sound := pki.CA(t, "stolen", w.north), pki.CA(t, "sound", w.north)
+	lower, next := pki.CA(t, "lower", stolen), pki.CA(t, "next", nil)
+	fixture.Check(t, w.vote("north", w.north, stolen, lower, sound))
+	fixture.Check(t, w.revoke("north", w.north.Revoke(t, stolen)))
+	fixture.Check(t, w.vote("north", next, lower, stolen, sound, w.north))
+	fixture.Fails(t, w.vote("north", next, stolen, sound), `"stolen" is revoked`)
+	fixture.Fails(t, w.vote("north", w.north, lower), `"lower" is revoked`)
+	w.refuses("is revoked", pki.Client(t, "thief", lower))
+	fixture.Check(t, w.vote("north", next, sound))
+	w.admits(pki.Client(t, "pay", sound))
+}
+
+func TestAListCannotSeemToEndAnIssuerThatCountsAsARoot(t *testing.T) {
+	w := newWorld(t)
+	middle := pki.CA(t, "middle", w.north)
+	issuer, other := pki.CA(t, "issuer", middle), pki.Client(t, "other", middle)
+	fixture.Check(t, w.vote("north", w.north, issuer))
+	fixture.Check(t, w.revoke("north", middle.Revoke(t, other), middle.PEM))
+	list := middle.Revoke(t, other, issuer)
+	fixture.Fails(t, w.revoke("north", list, middle.PEM), "only a vote ends")
+	fixture.Check(t, w.vote("north", w.north, middle, issuer))
+	fixture.Check(t, w.revoke("north", list))
+	w.refuses("is revoked", pki.Client(t, "thief", issuer))
+}
+
+func TestAVoteForTheKeyOfAnothersIssuerAdmitsItsChainsForNeither(t *testing.T) {
+	w := newWorld(t)
+	sent := w.below(w.north, 1)
+	copied := w.recertify(sent[1], w.south)
+	fixture.Check(t, w.vote("south", w.south, copied))
+	w.refuses("two organisations", sent...)
+	fixture.Check(t, w.vote("south", w.south))
+	fixture.Check(t, w.vote("north", w.north, sent[1]))
+	fixture.Fails(t, w.vote("south", w.south, copied), "north has the key")
+}
+
 func TestABadListIsRefused(t *testing.T) {
 	w := newWorld(t)
 	type entry = x509.RevocationListEntry

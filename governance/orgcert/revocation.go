@@ -73,11 +73,15 @@ func VerifyRevocation(tx *kv.Tx, name string, request []byte, now time.Time) (*R
 	if err != nil {
 		return nil, err
 	}
-	chain, err := Read(tx).findSigner(tx, name, list, sent, now)
+	all := Read(tx)
+	chain, err := all.findSigner(tx, name, list, sent, now)
 	if err != nil {
 		return nil, err
 	}
 	added, err := listNewKeys(tx, chain[0], list)
+	if err == nil {
+		err = all.checkRevocable(name, chain[0], added)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -175,6 +179,17 @@ func listNewKeys(tx *kv.Tx, issuer *x509.Certificate, list *x509.RevocationList)
 	}
 	slices.Sort(added)
 	return slices.Compact(added), nil
+}
+
+// checkRevocable refuses a list that would seem to end a voted issuer at which chains stop.
+func (a *Authorities) checkRevocable(name string, signer *x509.Certificate, added []string) error {
+	for _, v := range a.voted {
+		if v.owner == name && v.isRoot && isAbove(signer, v.Certificate) &&
+			slices.Contains(added, revocationKey(signer, v.SerialNumber)) {
+			return fmt.Errorf("only a vote ends %s, which counts as a root: ask members to vote it out, and send the list again", describe(v.Certificate))
+		}
+	}
+	return nil
 }
 
 func isCritical(e pkix.Extension) bool { return e.Critical }
