@@ -149,10 +149,20 @@ const maxShift = 24 * time.Hour
 // they do so, and one that they repeat only the first time. A job of every hour just goes by what
 // they show, and so keeps its pace.
 func (r *Recurrence) Next(after time.Time) time.Time {
+	shown := r.wallTime(after)
+	for back := time.Minute; back < maxShift; back += time.Minute {
+		shown = later(shown, r.wallTime(after.Add(-back)))
+	}
+	return r.nextBeyond(after, shown)
+}
+
+// nextBeyond is Next, given the latest time that the clocks have shown until that instant.
+func (r *Recurrence) nextBeyond(after, shown time.Time) time.Time {
 	t, isHourly := after.Truncate(time.Minute), r.hours == allHours
-	shown := r.wallTime(t)
-	for back := time.Minute; back < maxShift && !isHourly; back += time.Minute {
-		shown = later(shown, r.wallTime(t.Add(-back)))
+	for ahead := time.Minute; ahead < maxShift && isHourly; ahead += time.Minute {
+		if wall := r.wallTime(t.Add(ahead)); !wall.After(shown) { // they will be put back
+			shown = wall.Add(-time.Minute)
+		}
 	}
 	target := r.nextWallTime(shown)
 	for t = later(t.Add(time.Minute), target.Add(-maxShift)); ; t = t.Add(time.Minute) {

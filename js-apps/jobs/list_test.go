@@ -44,7 +44,7 @@ func TestAnIDOutlastsFailures(t *testing.T) {
 		fixture.Fails(t, fixture.Err(ParseID(text)), "no job's id")
 	}
 	for range 2 { // equal jobs that fail in one millisecond stay two
-		job.Add(tx)
+		fixture.Equal(t, job.Insert(tx), first, "the id of an equal job that is gone")
 		failing, _ := Next(tx, Table, nil)
 		failing.Postpone(tx, 100)
 	}

@@ -26,9 +26,10 @@ func CheckRecurring(verb, path string, takesJobs bool) error {
 }
 
 // Occurrence is a row of RecurringTable: the newest job of a recurring endpoint. Its value has the
-// three fields in this order.
+// four fields in this order.
 type Occurrence struct {
 	time       int64 // by the recurrence; the job is due later if it was added late
+	wall       int64 // what the zone's clocks were to show then; an upgrade may change its rules
 	ID         ID
 	recurrence string
 }
@@ -37,10 +38,11 @@ type Occurrence struct {
 func Occurrences(tx *kv.Tx) map[string]Occurrence {
 	rows := map[string]Occurrence{}
 	tx.Map(RecurringTable).ForEach(func(path, row []byte) bool {
-		if len(row) >= timeBytes+idBytes {
+		if len(row) >= 2*timeBytes+idBytes {
 			rows[string(path)] = Occurrence{
-				int64(binary.BigEndian.Uint64(row)), ID(row[timeBytes:]),
-				string(row[timeBytes+idBytes:]),
+				int64(binary.BigEndian.Uint64(row)),
+				int64(binary.BigEndian.Uint64(row[timeBytes:])),
+				ID(row[2*timeBytes:]), string(row[2*timeBytes+idBytes:]),
 			}
 		}
 		return true
@@ -70,25 +72,30 @@ func Outdated(tx *kv.Tx, declared map[string]*Recurrence) (paths []string) {
 // Recur adds the job after this one, in a transaction that has the time now. A new declaration
 // begins now, and takes back a job that is not due yet. r is nil if there is none any more.
 func (o Occurrence) Recur(tx *kv.Tx, now time.Time, path string, r *Recurrence) error {
-	after := time.UnixMilli(o.time)
-	if r == nil || r.text != o.recurrence {
+	after, isChanged := time.UnixMilli(o.time), r == nil || r.text != o.recurrence
+	if isChanged {
 		if key := o.ID.findIn(tx, Table, nil); key != nil && after.After(now) {
 			tx.Map(Table).Delete(key)
 		}
-		after = now
 	}
 	if r == nil {
 		tx.Map(RecurringTable).Delete([]byte(path))
 		return nil
 	}
-	next := r.Next(after)
+	var next time.Time
+	if isChanged {
+		next = r.Next(now)
+	} else {
+		next = r.nextBeyond(after, time.UnixMilli(o.wall).UTC())
+	}
 	job, err := New(now, next, path, fmt.Appendf(nil, `{"time":%d}`, next.UnixMilli()))
 	if err != nil {
 		return err
 	}
 	id := job.Insert(tx)
 	NoteRoute(tx, path)
-	row := slices.Concat(KeyBefore(next.UnixMilli()), id[:], []byte(r.text))
+	row := slices.Concat(KeyBefore(next.UnixMilli()), KeyBefore(r.wallTime(next).UnixMilli()),
+		id[:], []byte(r.text))
 	tx.Map(RecurringTable).Put([]byte(path), row)
 	return nil
 }
