@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -54,7 +53,7 @@ func imageBuildCommand(base *cmdutil.App) *cobra.Command {
 		"folder with kernel, drivers, roots, stub and firmware")
 	f.StringVar(&b.out, "out", "", "folder for the image (default dist/machine/TARGET)")
 	f.StringVar(&b.program, "program", "",
-		"the node, built without tools (default: concordat-node beside this program)")
+		"the node, built without tools (default: concordat-node beside the folder of --inputs)")
 	f.StringVar(&b.revision, "revision", "", "revision of the node's sources, for the manifest")
 	f.StringVar(&b.memory, "memory", "", "tdx: of the machine, which its measurement covers (default 4GB)")
 	f.StringVar(&b.like, "like", "",
@@ -146,14 +145,7 @@ func (b *imageBuild) readInputs() (*image.Inputs, error) {
 }
 
 func (b *imageBuild) readProgram() ([]byte, error) {
-	name := b.program
-	if name == "" {
-		own, err := os.Executable()
-		if err != nil {
-			return nil, err
-		}
-		name = filepath.Join(filepath.Dir(own), "concordat-node")
-	}
+	name := cmp.Or(b.program, filepath.Join(b.inputs, "..", "concordat-node"))
 	program, err := textfile.ReadBounded(name, image.MaxProgramBytes)
 	if err != nil {
 		return nil, err

@@ -118,10 +118,20 @@ func TestThePlainEngineIsAmongTheSettings(t *testing.T) {
 	wanted := map[string]string{plain: "GOAMD64=v1 ENGINE=plain", rewritten: "GOAMD64=v1"}
 	wanted[plain+"\n=>\t./.cache/engine/libquickjs-masked\t(devel)\t"] = "GOAMD64=v1 ENGINE=masked"
 	for info, want := range wanted {
-		program := append(fakeProgram("go1.26.1", info, elf.PT_NULL), "\x00concordat/node/machine."...)
-		fixture.Equal(t, CheckNodeOnly(program) != nil, info == plain, "refused:", want)
-		_, settings, err := describeProgram(program)
+		_, settings, err := describeProgram(fakeProgram("go1.26.1", info, elf.PT_NULL))
 		fixture.Check(t, err)
 		fixture.Equal(t, settings, want)
 	}
+}
+
+// A fault ends a machine's node, and a script that damages any other engine can cause one.
+func TestAnImageNeedsTheMaskedEngine(t *testing.T) {
+	check := func(replacement string) error {
+		info := "GOAMD64=v1\ndep\tmodernc.org/libquickjs\tv0.14.0" + replacement
+		program := fakeProgram("go1.26.1", info, elf.PT_NULL)
+		return CheckNodeOnly(append(program, "\x00concordat/node/machine."...))
+	}
+	fixture.Check(t, check("\n=>\t./.cache/engine/libquickjs-masked\t(devel)\t"))
+	fixture.Fails(t, check("\n=>\t./.cache/engine/libquickjs\t(devel)\t"), "lacks the masked")
+	fixture.Fails(t, check(""), "lacks the masked")
 }

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// plainEngine is the last setting of a program whose JavaScript engine is not confined.
-const plainEngine = "ENGINE=plain"
+// The last setting of a program names its JavaScript engine, unless that has the wide form.
+const plainEngine, maskedEngine = "ENGINE=plain", "ENGINE=masked"
 
 // describeProgram returns the compiler of a program and the settings of its build. It refuses a
 // program that the kernel could not start in an image.
@@ -35,14 +35,15 @@ func describeProgram(program []byte) (compiler, settings string, err error) {
 		if m.Path == "modernc.org/libquickjs" && m.Replace == nil {
 			words = append(words, plainEngine)
 		} else if m.Path == "modernc.org/libquickjs" && strings.HasSuffix(m.Replace.Path, "-masked") {
-			words = append(words, "ENGINE=masked") // as other members must give it to make
+			words = append(words, maskedEngine)
 		}
 	}
 	return info.GoVersion, strings.Join(words, " "), nil
 }
 
 // CheckNodeOnly checks that a program can be a machine's first process, and has no tools. It goes
-// by the names of functions, which also a stripped program has. It refuses the plain engine.
+// by the names of functions, which also a stripped program has. It demands the masked engine,
+// since every fault of the processor ends a machine's node.
 func CheckNodeOnly(program []byte) error {
 	has := func(pkg string) bool { return bytes.Contains(program, []byte("\x00concordat/"+pkg+".")) }
 	switch {
@@ -51,8 +52,8 @@ func CheckNodeOnly(program []byte) error {
 	case !has("node/machine"):
 		return errors.New("the program cannot be a machine's first process: take concordat-node, or an application that is built with this version")
 	}
-	if _, settings, _ := describeProgram(program); strings.HasSuffix(settings, plainEngine) {
-		return errors.New("the program has the plain JavaScript engine, with which no node starts on hardware: build it with `make machine-image`")
+	if _, settings, _ := describeProgram(program); !strings.HasSuffix(settings, maskedEngine) {
+		return errors.New("the program lacks the masked JavaScript engine, so a script could end the node: build it with `make machine-image`")
 	}
 	return nil
 }
