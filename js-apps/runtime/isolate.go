@@ -61,6 +61,8 @@ type Isolate struct {
 	dead     bool
 	// heapAtStart is the size of the heap when Run began.
 	heapAtStart uint64
+	// mappedAtStart is the size of the arena then.
+	mappedAtStart int
 	// heapLimit is that of the present Run. The engine has its own copy, which it could change.
 	heapLimit uint64
 	// args has copies of the arguments of the host functions in progress.
@@ -283,7 +285,8 @@ func (i *Isolate) beginRun(ctx context.Context, l Limits) {
 	i.region.BeginCall()
 	heap := min(l.HeapBytes, maxHeapBytes)
 	i.heapAtStart, i.copiedBytes = i.HeapBytes(), 0
-	i.arena.maxMapped = int(2*heap) + arenaSlack + i.arena.mapped
+	i.mappedAtStart = i.arena.mapped
+	i.arena.maxMapped = int(2*heap) + arenaSlack + i.mappedAtStart
 	i.setHeapLimit(heap)
 	i.setStackLimit(stackBytesToFrames(l.StackBytes))
 	i.run.ctx, i.run.start, i.run.timeout = ctx, clock.Now(), l.Time

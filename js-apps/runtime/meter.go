@@ -66,7 +66,11 @@ const regionSlack = 32 << 20
 // mayMove reports whether the region may move to one of so many bytes. Meanwhile both count. Even
 // without a meter, gaps between its blocks cannot make it larger than the arena's bound requires.
 func (i *Isolate) mayMove(bytes int) bool {
-	if bytes/2 >= i.arena.maxMapped+regionSlack {
+	needed := i.arena.maxMapped + regionSlack
+	if i.metering.meter == nil { // nothing else would keep each Run from adding as much again
+		needed -= i.mappedAtStart
+	}
+	if bytes/2 >= needed {
 		i.run.usage.Aborted = true // the other forms would go on
 		return false
 	}

@@ -1,8 +1,11 @@
 package runtime
 
 import (
+	"fmt"
 	"testing"
+	"time"
 
+	"concordat/js-apps/runtime/region"
 	"concordat/tests/fixture"
 )
 
@@ -35,4 +38,21 @@ func TestAFullHeapFitsItsRegion(t *testing.T) {
 		fixture.Equal(t, i.Usage().OutOfHeap && !i.Usage().Aborted, true, script, i.Usage())
 		i.Close()
 	}
+}
+
+// A ballot has no meter, and two Runs: its top level and its function. Here each Run fills a part
+// of the arena with free blocks that the next cannot use.
+func TestARegionHasOneBoundForAllRuns(t *testing.T) {
+	limits := Limits{HeapBytes: 8 << 20, StackBytes: 1 << 20, Time: time.Minute}
+	const bound = 64<<20 + 2*region.Guard
+	i := newTestIsolate(t)
+	for size := 1000; size < largeBytes; size += size / 3 {
+		script := fmt.Sprintf("Array.from({ length: %d }, () => new ArrayBuffer(%d)).length > 0",
+			6<<20/size, size)
+		if got := runIn(t, i, limits, script); got != "true" {
+			fixture.Equal(t, Form() == MaskedForm && i.Usage().Aborted, true, got)
+			break
+		}
+	}
+	fixture.Equal(t, i.region.HeldBytes() <= bound, true, i.region.HeldBytes())
 }
