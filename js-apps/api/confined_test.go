@@ -4,6 +4,8 @@ package api
 
 import (
 	"fmt"
+	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -88,4 +90,19 @@ func TestPlantedMovesChangeNoResponse(t *testing.T) {
 			&Host{Tx: EmptyTx(t)}))(t)
 		fixture.Equal(t, string(out.Body), body, out.Error)
 	}
+}
+
+// The web globals pass only texts. Another argument can warn again while it is converted.
+func TestPlantedWarningsStayBounded(t *testing.T) {
+	k := slices.IndexFunc(webFunctions, func(f hostFunction) bool {
+		return f.name.String() == "ignore"
+	})
+	lines := 0
+	callBody(t, "const warn = "+forged(webFunctions[k].id)+`;
+		const many = () => { for (let k = 0; k < 99; k++) warn(k) };
+		warn({ toString: many }); many(); return {}`, &Host{
+		Tx: EmptyTx(t), WebGlobals: true, WarnsOfIgnored: true, OmitRequestLines: true,
+		Log: func(slog.Level, string, string) { lines++ },
+	})
+	fixture.Equal(t, lines, maxIgnored)
 }

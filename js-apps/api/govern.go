@@ -385,6 +385,11 @@ func runInNestedIsolate(caller *runtime.Isolate, extraTime time.Duration,
 		return err
 	}
 	defer i.Close()
+	meter := nestedMeter{caller: caller}
+	defer meter.charge(0)
+	if !i.SetMeter(meter.charge) {
+		return runtime.ErrOverBudget
+	}
 	i.State = &interpreter{iso: i, call: c}
 	limits := DefaultLimits.toRuntime()
 	// the rest is for the calling script, to report the error

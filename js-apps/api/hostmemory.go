@@ -50,6 +50,19 @@ func (it *interpreter) chargeWrite(bytes int64) bool {
 	return it.chargeHost(bytes)
 }
 
+// nestedMeter charges a call for a second isolate that works for it.
+type nestedMeter struct {
+	caller  *runtime.Isolate
+	charged int64
+}
+
+// charge is the runtime.Meter of that isolate. With 0 it gives all back.
+func (m *nestedMeter) charge(bytes int64) bool {
+	more := bytes - m.charged
+	m.charged = bytes
+	return m.caller.ChargeHost(more)
+}
+
 // maxUnchargedName is about what a handle takes of the heap, which so bounds all shorter names.
 const maxUnchargedName = 128
 

@@ -40,7 +40,7 @@ const maxIgnored, maxIgnoredBytes = 8, 200
 func warnOfIgnored(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
 	call := owningInterpreter(i).call
 	host := call.host
-	if !host.WarnsOfIgnored || host.Log == nil || len(call.ignored) == maxIgnored {
+	if !host.WarnsOfIgnored || host.Log == nil {
 		return runtime.Undefined
 	}
 	what, ok := i.Text(args[0])
@@ -48,7 +48,7 @@ func warnOfIgnored(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) ru
 		return runtime.Exception
 	}
 	line := IgnoredPrefix + escape.Line(escape.Truncate(what, maxIgnoredBytes))
-	if !slices.Contains(call.ignored, line) {
+	if len(call.ignored) < maxIgnored && !slices.Contains(call.ignored, line) {
 		call.ignored = append(call.ignored, line)
 		host.Log(slog.LevelWarn, "app", line)
 	}

@@ -93,13 +93,9 @@ func (it *interpreter) compileInNewIsolate(name string) {
 		return
 	}
 	defer i.Close()
-	var charged int64
-	defer func() { it.iso.ChargeHost(-charged) }()
-	if !i.SetMeter(func(bytes int64) bool {
-		more := bytes - charged
-		charged = bytes
-		return it.iso.ChargeHost(more)
-	}) {
+	meter := nestedMeter{caller: it.iso}
+	defer meter.charge(0)
+	if !i.SetMeter(meter.charge) {
 		return
 	}
 	limits := DefaultLimits.toRuntime()
