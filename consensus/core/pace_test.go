@@ -168,3 +168,21 @@ func TestAPrimaryThatIsVotedOutWhileLateIsOnProbation(t *testing.T) {
 	n.pass(stallTicks)
 	fixture.Equal(t, n.nodes[1].core.Health().Own, health.Report{Probation: true})
 }
+
+// A queue that fills lets heartbeats through at a fraction of their pace.
+func TestAGrowingDelayDeposesNoPrimary(t *testing.T) {
+	n := nodesWithDefaultTimeouts(t, 1)
+	n.trickle(20*stallTicks, 4, 1)
+	n.expectBackupsFollow(1)
+}
+
+// After a loss TCP sends one segment, and the rest only once that is acknowledged.
+func TestTwoLossesWithinAnElectionTimeoutDeposeNoPrimary(t *testing.T) {
+	const gap = stallTicks * 3 / 8
+	n := nodesWithDefaultTimeouts(t, 1)
+	for range 20 {
+		n.trickle(gap, gap, 1)
+		n.trickle(gap, gap, 2*gap-1)
+	}
+	n.expectBackupsFollow(1)
+}
