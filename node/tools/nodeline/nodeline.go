@@ -14,6 +14,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -42,9 +43,32 @@ func (l Line) String() string {
 	return strings.Join(words, " ")
 }
 
+// words also splits the arguments, since one may be the script of `sh -c`.
+func (l Line) words() []string { return strings.Fields(strings.Join(l, " ")) }
+
 // Names reports whether a word of the line is the path of a program with this name.
 func (l Line) Names(program string) bool {
-	return slices.ContainsFunc(l, func(word string) bool { return filepath.Base(word) == program })
+	return slices.ContainsFunc(l.words(), func(w string) bool { return filepath.Base(w) == program })
+}
+
+// RunsImage reports whether the line has the command `image run`.
+func (l Line) RunsImage() bool {
+	return strings.Contains(strings.Join(l.words(), " "), " image run ")
+}
+
+// toolName matches the name of the tools' file, with or without a version.
+var toolName = regexp.MustCompile(`^concordat(-v?\d.*|\.exe)?$`)
+
+// runsTool reports whether the line has the command `node` of some version of this program.
+func (l Line) runsTool() bool {
+	words := l.words()
+	for i := 1; i < len(words); i++ {
+		name := filepath.Base(words[i-1])
+		if words[i] == "node" && (toolName.MatchString(name) || name == filepath.Base(os.Args[0])) {
+			return true
+		}
+	}
+	return false
 }
 
 // record is the content of File.
@@ -117,11 +141,17 @@ func (f Folder) Store(settings string, l Line) error {
 	return errors.Join(err, atomicfile.Write(f.path(File), bytes.NewReader(text), private))
 }
 
+// Peek returns the remembered line, or nil. Only the result of Load may be run.
+func (f Folder) Peek() Line {
+	l, _ := f.read() // Load reports a damaged file
+	return l
+}
+
 // RunsOtherProgram reports whether the folder shows that its node is no `concordat node`.
 func (f Folder) RunsOtherProgram() bool {
-	l, _ := f.read() // `up` reports a damaged file
+	l := f.Peek()
 	if l == nil {
 		return f.Has(Enclave) || f.Has(DataDisk)
 	}
-	return l.Names("ego") || l.Names("concordat-node") || !slices.Contains(l, "node")
+	return l.Names("ego") || !l.runsTool()
 }

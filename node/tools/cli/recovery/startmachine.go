@@ -13,13 +13,17 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/node/attest/platform"
 	"concordat/node/tools/founding"
+	"concordat/node/tools/nodeline"
 	"concordat/node/tools/recoveryplan"
 )
 
 // isMachine reports whether the node runs from a data disk.
 func (s *start) isMachine() bool {
-	on := s.folder.Code.Platform
-	return len(s.nodeLine) == 0 && on != platform.Virtual && on != platform.SGX
+	line, on := nodeline.Line(s.nodeLine), s.folder.Code.Platform
+	if len(line) == 0 {
+		line = nodeline.Folder(".").Peek()
+	}
+	return line.RunsImage() || len(line) == 0 && on != platform.Virtual && on != platform.SGX
 }
 
 func (s *start) prepareMachine(ctx context.Context, known recoveryplan.Options) error {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"concordat/ledger/base/retry"
+	"concordat/node/attest/platform"
 	"concordat/node/client"
 	"concordat/node/outputs"
 	"concordat/node/tools/nodeproc"
@@ -164,7 +165,8 @@ func (n *nodeRun) stop() bool {
 // requestStop removes the PID file of an enclave, which a signal would kill. All else gets SIGINT,
 // as from a terminal: a node may be configured to ignore its first SIGTERM.
 func (n *nodeRun) requestStop() {
-	if n.pid == nil || !n.nodeLine.Names("ego") || os.Remove(n.pidFile) != nil {
+	isEnclave := n.platform == platform.SGX || n.nodeLine.Names("ego")
+	if n.pid == nil || !isEnclave || os.Remove(n.pidFile) != nil {
 		_ = nodeproc.InterruptGroup(n.cmd.Process) // it may just have ended
 	}
 }

@@ -157,3 +157,17 @@ func TestAFolderKnowsItsNodesCommand(t *testing.T) {
 	fixture.Write(t, filepath.Join(s.dir, nodeline.File), remembered)
 	fixture.Fails(t, refusal(), "have not run in this folder")
 }
+
+func TestAnEnclaveBehindAScriptGetsNoSignal(t *testing.T) {
+	const enclave = `: >pid; ` + beReady + `while test -e pid; do sleep 0.01; done; : >stopped`
+	for wrapper, on := range map[string]platform.Kind{
+		"./start": platform.SGX, "exec ego run enclave >log": platform.Virtual,
+	} {
+		t.Run(wrapper, func(t *testing.T) {
+			s := newWrappedSite(t, wrapper, enclave)
+			s.platform = on
+			fixture.Check(t, s.runUntilReady(t))
+			fixture.Equal(t, s.has("stopped"), true)
+		})
+	}
+}

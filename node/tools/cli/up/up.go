@@ -86,6 +86,8 @@ type Site struct {
 	isLineNew bool
 	// These show that the node has loaded. Each may be "".
 	pidFile, nodeURL string
+	// platform is that of the node's configuration.
+	platform platform.Kind
 }
 
 // Open reads and locks a folder. An empty nodeLine means the folder's own.
@@ -153,8 +155,9 @@ func (s *Site) readNode() error {
 	if list := ownnode.InConfig(c); len(list) > 0 {
 		s.nodeURL = "https://" + list[0].LocalAddress()
 	}
+	s.platform = platform.Kind(c.Attestation.Platform)
 	if len(s.nodeLine) == 0 {
-		s.nodeLine, err = s.chooseNodeLine(platform.Kind(c.Attestation.Platform))
+		s.nodeLine, err = s.chooseNodeLine(s.platform)
 	}
 	return err
 }
