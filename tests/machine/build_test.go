@@ -92,6 +92,12 @@ func TestAnotherMemberBuildsTheSameBytes(t *testing.T) {
 		Prints("input program is different", "measurement is different")
 }
 
+// The wide engine stops a wild access by a fault, which in an image would end the node.
+func TestTheImageHasTheMaskedEngine(t *testing.T) {
+	_, m := vmImage(t, image.SNP)
+	fixture.Contains(t, m.Settings, "ENGINE=masked")
+}
+
 func TestPackagesThatAreNotThePinnedOnesAreRefused(t *testing.T) {
 	first, _ := vmImage(t, image.SNP)
 	root, cache := fixture.Root(t), "CACHE="+t.TempDir()

@@ -35,7 +35,7 @@ func describeProgram(program []byte) (compiler, settings string, err error) {
 		if m.Path == "modernc.org/libquickjs" && m.Replace == nil {
 			words = append(words, plainEngine)
 		} else if m.Path == "modernc.org/libquickjs" && strings.HasSuffix(m.Replace.Path, "-masked") {
-			words = append(words, "ENGINE=masked") // as other members must give it to make
+			words = append(words, "ENGINE=masked")
 		}
 	}
 	return info.GoVersion, strings.Join(words, " "), nil
