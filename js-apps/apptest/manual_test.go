@@ -11,10 +11,10 @@ import (
 	"concordat/tests/manual"
 )
 
-// tablesApp deploys the examples of docs/spec/modelling.md as they are printed.
+// tablesApp deploys the examples of docs/TABLES.md as they are printed.
 func tablesApp(t *testing.T) *apptest.App {
 	var module string
-	page := manual.Read(t, "spec/modelling.md").Text
+	page := manual.Read(t, "TABLES.md").Text
 	for _, block := range strings.Split(page, "```js\n")[1:] {
 		code, _, _ := strings.Cut(block, "```")
 		module += code

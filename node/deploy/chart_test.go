@@ -15,7 +15,7 @@ import (
 	"concordat/tests/revision"
 )
 
-// TestChart runs the chart's lines of docs/DEPLOY.md, and those that must not end a service.
+// TestChart runs the lines of docs/KUBERNETES.md, and those that must not end a service.
 func TestChart(t *testing.T) {
 	c := startCluster(t)
 	for name, test := range map[string]func(*release){

@@ -140,7 +140,7 @@ func (r *release) refuse(lines, reason string) {
 
 func (r *release) manual(heading string) []string {
 	r.t.Helper()
-	return deploySection(r.t, heading)
+	return manualSection(r.t, "KUBERNETES.md", "## "+heading)
 }
 
 // upgrade begins a line that changes values.

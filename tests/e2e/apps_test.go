@@ -35,7 +35,6 @@ func codeBlocks(page manual.Page, language string) (blocks []string) {
 // Parts of APPS.md that need something other than its sandbox.
 const (
 	deploySection = "## Deploy to a service"
-	sampleSection = "## The invoice sample"
 	goSection     = "## Apps in Go"
 )
 
@@ -86,8 +85,7 @@ await sh -c 'concordat call /app/api | grep whoami'`, strings.Join(codeBlocks(pa
 // Without -npm the app is the same one in JavaScript, which needs no build.
 func TestAppsManual(t *testing.T) {
 	page := manual.Read(t, "APPS.md")
-	page = page.Replace(page.Section(t, deploySection).Text, "", page.Section(t, goSection).Text, "",
-		page.Section(t, sampleSection).Text, "")
+	page = page.Replace(page.Section(t, deploySection).Text, "", page.Section(t, goSection).Text, "")
 	if !*withNPM {
 		page = page.Replace(" --typescript\n", "\n",
 			"npm install\n", "", "npm run build\n", "")
@@ -107,14 +105,14 @@ concordat receipt verify receipt.cose --transaction $TX --service-cert workspace
 		"failed issuer constraint validation https://issuer.example", `{"text":"paid","author":"`)
 }
 
-// The section runs the sample's own tests too.
+// The page runs the sample's own tests too.
 func TestInvoiceSampleManual(t *testing.T) {
-	page := manual.Read(t, "APPS.md").Section(t, sampleSection)
+	page := manual.Read(t, "INVOICES.md")
 	source := string(fixture.File(t, fixture.Root(t), "js-apps/invoices/src/invoices.js"))
 	for line := range strings.Lines(strings.Join(codeBlocks(page, "js"), "")) {
 		fixture.Contains(t, source, line)
 	}
-	page = runBefore(t, page, "### Revoke a certificate", `
+	page = runBefore(t, page, "## Revoke a certificate", `
 concordat receipt verify event.json --service-cert $CA --output json |
   jq -e '.answer == null and .event.claims.to == "org:north" and .event.value.type == "duplicate"'`)
 	expectInOrder(t, runPage(t, fakeCheckout(t), page),

@@ -46,9 +46,8 @@ concordat login sandbox --remove
 func TestGovernManual(t *testing.T) {
 	page := manual.Read(t, "GOVERN.md").Replace("https://issuer.example", "https://127.0.0.1:1/tenant")
 	for _, heading := range []string{ // tests/e2e/years runs these
-		"## Admit an organisation", "## Replace lost or stolen keys", "## Expel an organisation",
 		"## Renew a user's certificate", "## Replace the certificate authority",
-		"## Rotate your keys", "### In a running service",
+		"### In a running service",
 	} {
 		page = page.Replace(page.Section(t, heading).Text, "")
 	}

@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"concordat/tests/e2e/founding/orgs"
+	"concordat/tests/fixture"
 	"concordat/tests/fixture/ports"
 	"concordat/tests/manual"
 	"concordat/tests/service"
 )
 
-// operateFunctions are for the hidden lines of docs/OPERATE.md. Bob's vote is the second of three.
+// operateFunctions are for the hidden lines of operatorPages. Bob's vote is the second of three.
 const operateFunctions = `
 open_proposal() { concordat gov show | grep -E '^[0-9a-f]{64} Open'; }
 bob_votes() (
@@ -67,6 +68,24 @@ func foundInTerminals(t *testing.T, list []*orgs.Org) *manual.Shell {
 	return shell
 }
 
+// operatorPages joins the pages for operators, in an order that one service can go through. Alice's
+// first node dies as late as possible, because the other sections use its address. Packages moves,
+// founding and years run the sections that are left out.
+func operatorPages(t *testing.T) manual.Page {
+	const renewal = "## Renew certificates\n"
+	operate, recovery := manual.Read(t, "OPERATE.md"), manual.Read(t, "RECOVER.md")
+	fixture.Contains(t, operate.Text, renewal)
+	move := operate.Section(t, "## Move a node").Text
+	death := operate.Section(t, "## Replace a dead node").Text
+	upgrade := manual.Read(t, "UPGRADE.md").Section(t, "## Upgrade without downtime").Text
+	return manual.Page{Text: operate.Replace(move, "", death, "", renewal, upgrade+renewal).Text +
+		recovery.Section(t, "## Back up").Text +
+		manual.Read(t, "FOLLOWERS.md").Text +
+		manual.Read(t, "MONITOR.md").Text +
+		death +
+		recovery.Section(t, "## Recover by hand").Text}
+}
+
 func TestOperateManual(t *testing.T) {
 	list := orgs.New(t, "alice", "bob", "carol", "spare")
 	shell := foundInTerminals(t, list[:3])
@@ -77,13 +96,7 @@ func TestOperateManual(t *testing.T) {
 	}
 	shell.Exec(manual.Page{Text: operateFunctions}.Replace(addresses...).Text)
 
-	// Alice's first node dies as late as possible, because the other sections use its address.
-	const last = "## Files\n"
-	page := manual.Read(t, "OPERATE.md").Replace(addresses...)
-	death := page.Section(t, "## Replace a dead node").Text
-	recovery := page.Section(t, "## Recover a service").Text
-	page = page.Replace(page.Section(t, "## Move a node").Text, "") // package moves runs it
-	shell.Run(page.Replace(death, "", recovery, "", last, death+recovery+last))
+	shell.Run(operatorPages(t).Replace(addresses...))
 
 	// Up to its opening, the recovered service has warned only of the virtual platform.
 	shell.Exec(`shows alice 'the private ledger is read'

@@ -11,23 +11,21 @@ import (
 	"concordat/tests/fixture"
 )
 
-// maxManualWords bounds the README and docs, without the specification and the generated reference.
-// It is a tripwire for a manual that grows unnoticed, and not a budget: sentences that are squeezed
-// to fit are harder to read. Where wanted text reaches it, give it a fifth of room again.
-const maxManualWords = 42_800
+// maxPageWords bounds each page of the manual, with its commands and tables, to about a quarter of
+// an hour of reading. Where wanted text reaches it, give a task a page of its own. Do not squeeze
+// sentences to fit, and move no task into the specification.
+const maxPageWords = 4_000
 
 // manualPages returns the pages that people write for users.
 func manualPages(t *testing.T) map[string]string {
 	return repositoryFiles(t, ":(top,glob)README.md", "docs/*.md", ":!docs/spec", ":!docs/REFERENCE.md")
 }
 
-func TestTheManualIsShort(t *testing.T) {
-	words := 0
-	for _, text := range manualPages(t) {
-		words += len(strings.Fields(text))
-	}
-	if t.Logf("%d words", words); words > maxManualWords {
-		t.Errorf("the manual has %d words, more than %d", words, maxManualWords)
+func TestEachPageIsShort(t *testing.T) {
+	for name, text := range manualPages(t) {
+		if words := len(strings.Fields(text)); words > maxPageWords {
+			t.Errorf("%s has %d words, more than %d", name, words, maxPageWords)
+		}
 	}
 }
 

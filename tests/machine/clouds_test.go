@@ -54,7 +54,7 @@ cd checkout
 
 // cloudManual returns the manual's lines for a cloud, without the one that needs a running node.
 func cloudManual(t *testing.T, heading string) string {
-	page := manual.Read(t, "ENCLAVES.md").Section(t, "## Azure and Google Cloud")
+	page := manual.Read(t, "CLOUDS.md")
 	script := page.Steps()[0].Script
 	for _, step := range page.Section(t, heading).Steps() {
 		script += step.Script
@@ -78,7 +78,7 @@ debugfs -R 'cat machine.json' %[1]s | jq -c .
 
 func TestTheManualForAzure(t *testing.T) {
 	built, m := vmImage(t, image.Azure)
-	root, calls := cloudShell(t, built, cloudManual(t, "### On Azure"))
+	root, calls := cloudShell(t, built, cloudManual(t, "## On Azure"))
 	fixture.Contains(t, calls, "--os-state Specialized --hyper-v-generation V2",
 		"SecurityType=ConfidentialVMSupported", "--image /the/image --specialized",
 		"--security-type ConfidentialVM ", "--enable-vtpm true --enable-secure-boot false",
@@ -100,7 +100,7 @@ func TestTheManualForAzure(t *testing.T) {
 
 func TestTheManualForGoogle(t *testing.T) {
 	built, _ := vmImage(t, image.TDX)
-	root, calls := cloudShell(t, built, cloudManual(t, "### On Google Cloud"))
+	root, calls := cloudShell(t, built, cloudManual(t, "## On Google Cloud"))
 	fixture.Contains(t, calls, "UEFI_COMPATIBLE,GVNIC,TDX_CAPABLE", "--confidential-compute-type TDX",
 		"--no-shielded-secure-boot", "--region us-central1 --range 10.0.0.0/24", "--size 100GB",
 		"instances create alicenode1probe ", "address=alicenode1,private-network-ip=10.0.0.4 ",

@@ -293,8 +293,8 @@ func TestAlertsUseKnownSeries(t *testing.T) {
 	}
 	for _, m := range regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(readManualPage(t,
 		"monitoring/alerts.yaml"), -1) {
-		if !strings.Contains(readManualPage(t, "OPERATE.md"), "`"+m[1]+"`") {
-			t.Errorf("docs/OPERATE.md does not say what to do about %s", m[1])
+		if !strings.Contains(readManualPage(t, "MONITOR.md"), "`"+m[1]+"`") {
+			t.Errorf("docs/MONITOR.md does not say what to do about %s", m[1])
 		}
 	}
 }

@@ -46,7 +46,7 @@ func TestAllDisksAreLost(t *testing.T) {
 	orgs.RunPage(t, list, page.Section(t, "## Deploy your app"))
 	alice.Run("concordat backup run ../backup").Exits(0)
 	checkAnchor(t, alice)
-	steps := page.Section(t, "## Survive the loss of all disks").Steps()
+	steps := manual.Read(t, "RECOVER.md").Section(t, "## Survive the loss of all disks").Steps()
 	start, approve := strings.Split(steps[0].Script, "\n")[1], strings.Split(steps[1].Script, "\n")[1]
 	alice.Run(start).Exits(exitRefused).PrintsStderr("still answers")
 	authority := string(fixture.File(t, alice.Path("ca_cert.pem")))

@@ -52,7 +52,7 @@ func TestOrganisationsRotateTheirKeysAndKeepTheirNodes(t *testing.T) {
 	alice, bob, carol := list[0], list[1], list[2]
 	nodes := alice.Run("concordat gov nodes").Exits(0).Out
 	bob.Run("concordat gov switch-keys").Exits(2)
-	page := manual.Read(t, "GOVERN.md").Section(t, "## Rotate your keys")
+	page := manual.Read(t, "MEMBERS.md").Section(t, "## Rotate your keys")
 	orgs.RunPage(t, list, page)
 	orgs.RunPage(t, list, page.Replace("# bob", "# alice", "# carol", "# bob"))
 	fixture.Equal(t, carol.Run("concordat gov nodes").Exits(0).Out, nodes)

@@ -10,7 +10,7 @@ import (
 	"concordat/tests/manual"
 )
 
-// Package years has the events of docs/GOVERN.md.
+// Package years has the events of docs/MEMBERS.md.
 func TestRulesAndRecordsAreEdited(t *testing.T) {
 	t.Parallel()
 	list, _ := orgs.Found(t)

@@ -15,7 +15,7 @@ import (
 	"concordat/tests/service"
 )
 
-// A release founds a service, which is upgraded as docs/OPERATE.md says. It loses power with one,
+// A release founds a service, which is upgraded as docs/UPGRADE.md says. It loses power with one,
 // two and three new nodes. Alice never votes, since the others are a majority.
 func TestPowerCutsDuringAnUpgrade(t *testing.T) {
 	t.Parallel()

@@ -35,7 +35,7 @@ func (c *consortium) deployApp() {
 }
 
 func (c *consortium) admitDave() {
-	out := c.runSection("GOVERN.md", "## Admit an organisation")
+	out := c.runSection("MEMBERS.md", "## Admit an organisation")
 	c.members = append(c.members, c.dave)
 	card := fixture.Must(founding.ParseCard(fixture.File(c, c.dave.Path("dave.card"))))(c)
 	fixture.Contains(c, strings.Join(strings.Fields(out), " "),
@@ -45,14 +45,14 @@ func (c *consortium) admitDave() {
 
 // admitErin needs a third vote.
 func (c *consortium) admitErin() {
-	c.runSection("GOVERN.md", "## Admit an organisation", "dave", "erin", "# bob", "# bob, carol",
+	c.runSection("MEMBERS.md", "## Admit an organisation", "dave", "erin", "# bob", "# bob, carol",
 		"127.0.0.1:8003", c.erin.Address)
 	c.members = append(c.members, c.erin)
 }
 
 func (c *consortium) expelErin() {
 	c.members = []*orgs.Org{c.alice, c.bob, c.carol, c.dave}
-	c.runSection("GOVERN.md", "## Expel an organisation", "alice", "erin", "new-bob", "bob")
+	c.runSection("MEMBERS.md", "## Expel an organisation", "alice", "erin", "new-bob", "bob")
 	c.checkShutOut(c.erin)
 	c.erin.Node.Kill()
 }
@@ -60,11 +60,11 @@ func (c *consortium) expelErin() {
 // replaceBob leaves Bob his server, and so his address.
 func (c *consortium) replaceBob() {
 	c.members = []*orgs.Org{c.alice, c.carol, c.dave}
-	c.runSection("GOVERN.md", "## Replace lost or stolen keys")
+	c.runSection("MEMBERS.md", "## Replace lost or stolen keys")
 	c.checkShutOut(c.bob)
 	c.stop(c.bob.Node)
 	c.newBob.Address = c.bob.Address
-	steps := c.steps("GOVERN.md", "## Admit an organisation",
+	steps := c.steps("MEMBERS.md", "## Admit an organisation",
 		"# dave", "# new-bob", "127.0.0.1:8003", c.newBob.Address)
 	c.runStep(steps[len(steps)-1])
 	c.members = append(c.members, c.newBob)
@@ -91,7 +91,7 @@ func (c *consortium) moveBob() {
 // expelAlice leaves her node and follower running to the end. They must do no harm.
 func (c *consortium) expelAlice() {
 	c.members = []*orgs.Org{c.carol, c.dave, c.newBob}
-	c.runSection("GOVERN.md", "## Expel an organisation")
+	c.runSection("MEMBERS.md", "## Expel an organisation")
 	c.expelled, c.needsAuthority = c.alice, true
 	c.checkWell()
 	c.checkShutOut(c.alice)
@@ -101,7 +101,7 @@ func (c *consortium) expelAlice() {
 // backUp is routine, and does not count.
 func (c *consortium) backUp() {
 	counted := c.commands
-	c.runStep(c.inFolder(c.carol, c.steps("OPERATE.md", "## Back up")[0]))
+	c.runStep(c.inFolder(c.carol, c.steps("RECOVER.md", "## Back up")[0]))
 	c.commands = counted
 }
 
@@ -114,7 +114,7 @@ func (c *consortium) loseDisks() {
 		c.keepOnlyKeys(o)
 	}
 	c.load.start(c.members, c.trusted)
-	steps := c.steps("DEPLOY.md", "## Survive the loss of all disks", "# bob, carol", "# new-bob, dave")
+	steps := c.steps("RECOVER.md", "## Survive the loss of all disks", "# bob, carol", "# new-bob, dave")
 	fixture.Equal(c, len(steps), 3)
 	start := c.carol.Start(lastLine(steps[0]))
 	c.count(lastLine(steps[0]))

@@ -37,7 +37,7 @@ func (c *consortium) upgradeThird() {
 	for _, o := range c.members {
 		c.stop(o.Follower)
 		o.Program = ""
-		c.count(c.quote("OPERATE.md", "concordat follow"))
+		c.count(c.quote("FOLLOWERS.md", "concordat follow"))
 		o.StartFollower()
 	}
 	c.upgradeNodes(false)
@@ -49,7 +49,7 @@ func (c *consortium) upgradeThird() {
 func (c *consortium) upgradeNodes(isUnattended bool) {
 	propose, plan := c.upgradeLines()
 	if isUnattended {
-		flag := " " + c.quote("OPERATE.md", "--unattended")
+		flag := " " + c.quote("UPGRADE.md", "--unattended")
 		propose, plan = propose+flag, plan+flag
 		c.run(c.bob, propose) // the default constitution of 0.2.0 cannot list virtual code
 		c.accept(c.carol)
@@ -100,7 +100,7 @@ func (c *consortium) foundAndUpgradeSecond() {
 	}
 	c.deployApp()
 
-	convert := c.quote("OPERATE.md", "concordat upgrade config FILE")
+	convert := c.quote("UPGRADE.md", "concordat upgrade config FILE")
 	for _, o := range c.members {
 		o.Program = ""
 		c.run(o, strings.Replace(convert, "FILE", "node/config.json --platform virtual", 1))
@@ -111,7 +111,7 @@ func (c *consortium) foundAndUpgradeSecond() {
 		c.copyFile(o.Path(o.Name+"_privk.pem"), o.Path("member_privk.pem"))
 		c.copyFile(o.Path(o.Name+"_enc_privk.pem"), o.Path("member_enc_privk.pem"))
 	}
-	c.runSection("spec/upgrade.md", "### Services that were founded by hand")
+	c.runSection("UPGRADE.md", "## Services that were founded by hand")
 	c.trusted = fixture.File(c, c.alice.Path("ca_cert.pem"))
 	c.copyFile(c.alice.Path("ca_cert.pem"), c.user.Path("ca_cert.pem"))
 	c.restartAll("")

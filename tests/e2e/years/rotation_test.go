@@ -100,7 +100,7 @@ func (c *consortium) renewUser(program *userProgram) {
 }
 
 func (c *consortium) rotateKeys(o, voter *orgs.Org) {
-	c.runSection("GOVERN.md", "## Rotate your keys", "# bob", "# "+o.Name, "# carol", "# "+voter.Name)
+	c.runSection("MEMBERS.md", "## Rotate your keys", "# bob", "# "+o.Name, "# carol", "# "+voter.Name)
 	c.restart(o, o.Program)
 }
 

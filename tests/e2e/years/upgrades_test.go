@@ -15,7 +15,7 @@ const (
 )
 
 func (c *consortium) upgradeLines() (propose, plan string) {
-	steps := c.steps("OPERATE.md", "## Upgrade without downtime")
+	steps := c.steps("UPGRADE.md", "## Upgrade without downtime")
 	return lastLine(steps[0]), lastLine(steps[1])
 }
 
@@ -50,7 +50,7 @@ func (c *consortium) upgradeAgain() {
 func (c *consortium) endTrial() {
 	_, plan := c.upgradeLines()
 	c.await(c.members[1], plan, upgraded)
-	c.run(c.members[1], lastLine(c.steps("OPERATE.md", "### End the trial")[0]))
+	c.run(c.members[1], lastLine(c.steps("UPGRADE.md", "### End the trial")[0]))
 	c.accept(c.members[2])
 }
 
