@@ -33,13 +33,17 @@ const noACPIPrograms = "initcall_blacklist=acpi_init erst_disable bert_disable"
 // of the host's choice to an address of its choice.
 const withoutACPI = "pci=lastbus=1 reboot=triple"
 
+// noTimerCheck skips a test of the timer that fails in emulation on a busy host. The kernel's
+// fallback crashes a QEMU without an 8259. Under KVM the kernel skips that test by itself.
+const noTimerCheck = "no_timer_check"
+
 // CommandLine returns the kernel's command line for a place. Azure's TPM and devices need ACPI, and
 // there the tables come from Microsoft's firmware inside the machine.
 func CommandLine(place string) string {
 	if place == Azure {
 		return commonParameters
 	}
-	return commonParameters + " " + noACPIPrograms + " " + withoutACPI
+	return commonParameters + " " + noACPIPrograms + " " + withoutACPI + " " + noTimerCheck
 }
 
 // driverGroups has the drivers in the order of loading: each after those that it needs. NVMe, ext4
