@@ -146,7 +146,8 @@ var outsideTheStages = map[string][]string{
 	"stages run the same, in parts or shorter": {
 		"unit", "race", "mutations", "fuzz", "flip", "storms", "powercuts", "damage", "soak",
 	},
-	"the end-to-end tests run the same command": {"dev"},
+	"the end-to-end tests run the same command":  {"dev"},
+	"tests/run/confinement runs it through make": {"verify-engine"},
 	"the tests of node/deploy run their scripts": {
 		"image", "packages", "install", "node/deploy/images", "node/deploy/packages",
 		"node/deploy/source", "node/deploy/stage", "node/deploy/package/installed",
@@ -157,8 +158,8 @@ var outsideTheStages = map[string][]string{
 		"node/deploy/image-sgx",
 	},
 	"tests/run/machine runs them, through make and in its tests": {
-		"machine-image", "node/deploy/machine-image", "node/deploy/machine-check",
-		"firmware", "node/deploy/firmware/build", "node/deploy/firmware/with-tools",
+		"machine-image", "node/deploy/machine-check",
+		"firmware", "node/deploy/firmware/with-tools",
 	},
 	"they measure, which needs a quiet machine": {
 		"figures", "bench", "bench-apps", "bench-builtins", "bench-etcd", "bench-gate",

@@ -63,7 +63,8 @@ func TestAnAppListsAndCancelsItsJobs(t *testing.T) {
 		fixture.DeepEqual(t, page, []app.Job{{
 			ID: first, Time: s.Now().Add(time.Second), Path: "/job", Failures: 1, Cursor: page[0].Cursor,
 		}})
-		fixture.Equal(t, string(fixture.Must(c.Jobs(app.JobQuery{After: page[0].Cursor}))(t)[0].Body), "7")
+		next := fixture.Must(c.Jobs(app.JobQuery{After: page[0].Cursor}))(t)
+		fixture.Equal(t, string(next[0].Body), "7")
 		fixture.Returns(c.CancelJob(second))(t, true)
 		fixture.Returns(c.CancelJob(second))(t, false)
 		fixture.Fails(t, fixture.Err(c.CancelJob("7")), "no job's id")

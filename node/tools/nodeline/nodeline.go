@@ -48,7 +48,8 @@ func (l Line) words() []string { return strings.Fields(strings.Join(l, " ")) }
 
 // Names reports whether a word of the line is the path of a program with this name.
 func (l Line) Names(program string) bool {
-	return slices.ContainsFunc(l.words(), func(w string) bool { return filepath.Base(w) == program })
+	return slices.ContainsFunc(l.words(),
+		func(w string) bool { return filepath.Base(w) == program })
 }
 
 // RunsImage reports whether the line has the command `image run`.
