@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -29,14 +30,30 @@ func TestRequestInAFullHeap(t *testing.T) {
 	}
 }
 
-func fillHeap(t *testing.T, r *Request) {
+// The engine's table of shapes never shrinks. If the shape of an error made it grow, that would
+// look like a leak.
+func newInterpreterWithRoomForShapes(t *testing.T) *interpreter {
 	it := newEmptyInterpreter(t)
+	objects := []byte("[")
+	for k := range 200 {
+		objects = fmt.Appendf(objects, `{"%d":0},`, k)
+	}
+	l := runtime.Limits{HeapBytes: 1 << 20, StackBytes: 1 << 20, Time: time.Minute}
+	fixture.Check(t, it.iso.Run(t.Context(), l, func() error {
+		it.iso.Free(it.iso.ParseJSON(append(objects, "0]"...), "shapes"))
+		return nil
+	}))
+	return it
+}
+
+func fillHeap(t *testing.T, r *Request) {
+	it := newInterpreterWithRoomForShapes(t)
 	// try returns what a script sees of a request for which there was some heap, "" for none, and
 	// the size of the heap after it.
 	var try func(freeHeap uint64) (seen string, size uint64)
 	sizeAfterFirst := func() uint64 {
 		it.close()
-		it = newEmptyInterpreter(t)
+		it = newInterpreterWithRoomForShapes(t)
 		_, size := try(1 << 20)
 		return size
 	}
