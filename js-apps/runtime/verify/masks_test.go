@@ -43,6 +43,10 @@ func findMasks(p *program) (masks []mask) {
 				} else if size != 0 {
 					latest[index] = nil
 				}
+			case compares: // it may be the check of an index, which needs no mask
+				if size == 8 {
+					latest[index] = nil
+				}
 			case jump, call, functionReturn, implicit:
 				clear(latest[:])
 			}
