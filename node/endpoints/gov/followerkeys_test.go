@@ -121,6 +121,9 @@ func TestAFollowersKeyOpensTwoRoutes(t *testing.T) {
 		if e.Verb == "GET" && len(e.Auth) == 0 {
 			continue
 		}
+		if e.Path == "/service/authorities/{name}:revoke" {
+			continue // it takes a list that an authority has signed, and no message of a member
+		}
 		path, isTried := "/gov"+paths.Replace(e.Path), false
 		for _, kind := range types {
 			passes := func(name string) bool {

@@ -133,7 +133,7 @@ func TestOnlyEndpointsThatAskHaveThem(t *testing.T) {
 		r := newRig(t)
 		r.endpoint.ReuseKey = key
 		r.expect("", probe, released+"DOMException,TextDecoder,TextEncoder,URL,URLSearchParams,"+
-			"atob,btoa,crypto,structuredClone,function")
+			"atob,btoa,crypto,structuredClone,Intl,function")
 		r.host.WebGlobals = false
 		r.expect("", probe, released+"undefined")
 	}
