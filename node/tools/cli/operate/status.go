@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"concordat/node/boot"
 	"concordat/node/client"
 	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
@@ -74,6 +76,9 @@ func (r *statusRunner) run(ctx context.Context) error {
 		if last == nil || s.Well || ctx.Err() == nil { // an attempt that was cut short knows less
 			last = s
 		}
+		if r.wait.Wait {
+			return cmp.Or(problemOf(s), checkNoneUnseals(facts.Seats))
+		}
 		return problemOf(s)
 	})
 	if last == nil {
@@ -109,6 +114,15 @@ func (r *statusRunner) loadTarget(ctx context.Context) (t health.Target, err err
 	}
 	t.MemberID, err = client.MemberIDOf(cert)
 	return t, err
+}
+
+// checkNoneUnseals keeps a wait going after a recovery. The primary opens the service while the
+// other nodes may still read the private ledger, and those serve no caller yet.
+func checkNoneUnseals(seats []health.Seat) error {
+	if slices.ContainsFunc(seats, func(s health.Seat) bool { return s.Phase == boot.Unsealing }) {
+		return cmdutil.NotReady(errors.New("a node still reads the private ledger: wait longer"))
+	}
+	return nil
 }
 
 // problemOf returns the worst problem with its exit code, nil if none has one.
