@@ -300,8 +300,13 @@ func TestEarlierNodesRefuseWhatTheyCannotProve(t *testing.T) {
 	})
 	t.Run("as a backup without a seat", func(t *testing.T) {
 		s, n := startMixed(t, service.Binary(t), released)
-		fixture.Fails(t, s.Cluster.Pass(t.Context(),
-			sandbox.ReplacementActions(n.ID, "", time.Now())...), "lacks provable")
+		actions := sandbox.ReplacementActions(n.ID, "", time.Now())
+		c, text := s.Client(s.Leader()), fixture.Encode(t, service.Args{"actions": actions})
+		// Until then a vote takes the node for one of 0.4.0 (docs/spec/upgrade.md, Features).
+		service.Wait(t, "the primary has found out the node's release", func() bool {
+			return !fixture.Must(c.PreviewText(t.Context(), s.Member(0), text))(t).Applies
+		})
+		fixture.Fails(t, s.Cluster.Pass(t.Context(), actions...), "lacks provable")
 	})
 }
 
