@@ -26,7 +26,7 @@ var (
 )
 
 // vmTimeout bounds each wait for a machine, also on a busy host.
-const vmTimeout = 8 * time.Minute
+const vmTimeout = 12 * time.Minute
 
 // vmFlags are those of `concordat image run` in all tests.
 const vmFlags = "--emulate --isolated --memory 1536MB"
