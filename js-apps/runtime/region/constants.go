@@ -12,9 +12,12 @@ import (
 // maxConstantBytes bounds the engine's texts and globals, with the host's constants.
 const maxConstantBytes = 192 << 10
 
-// constants is the beginning of every region. The plain engine reads it in place.
+// constantBytes is the beginning of every region. The plain engine reads it in place, through
+// integers. The race detector's check of pointers allows that only in a variable without pointers.
+var constantBytes [maxConstantBytes]byte
+
+// constants says what is in constantBytes.
 var constants struct {
-	memory  [maxConstantBytes]byte
 	used    uintptr
 	rare    Span               // of the globals that few calls read
 	globals map[uintptr][]byte // the engine's variables, by their offsets
@@ -26,7 +29,7 @@ var constants struct {
 func Install(f Form, texts string, rare, end uintptr) {
 	constants.rare = Span{rare, int(end - rare)}
 	form, handleOffset = f, 0
-	copy(constants.memory[Guard:], texts)
+	copy(constantBytes[Guard:], texts)
 	constants.used, constants.globals = end, map[uintptr][]byte{}
 }
 
@@ -42,9 +45,9 @@ func PlaceGlobal(at uintptr, variable unsafe.Pointer, size uintptr) {
 var finalConstants = sync.OnceValue(func() []byte {
 	constants.isFinal = true
 	for at, variable := range constants.globals {
-		copy(constants.memory[at:], variable)
+		copy(constantBytes[at:], variable)
 	}
-	return constants.memory[Guard:roundUp(constants.used, PageSize)]
+	return constantBytes[Guard:roundUp(constants.used, PageSize)]
 })
 
 // restoreConstants undoes what a damaged engine may have written to those of a masked region. Half
@@ -64,7 +67,7 @@ func (r *Region) RestoreRare() {
 }
 
 func (r *Region) copyConstants(from, to uintptr) {
-	copy(r.mapping[Guard+from:], constants.memory[from:to])
+	copy(r.mapping[Guard+from:], constantBytes[from:to])
 }
 
 func addConstant(content []byte) uintptr {
@@ -73,9 +76,9 @@ func addConstant(content []byte) uintptr {
 	}
 	at := roundUp(constants.used, 8)
 	constants.used = at + uintptr(len(content))
-	copy(constants.memory[at:constants.used], content)
+	copy(constantBytes[at:constants.used], content)
 	if form == Plain {
-		return uintptr(unsafe.Pointer(&constants.memory[at]))
+		return uintptr(unsafe.Pointer(&constantBytes[at]))
 	}
 	return at
 }
@@ -92,7 +95,7 @@ func ConstantText(text string) uintptr { return addConstant(append([]byte(text),
 func ReadConstantText(p uintptr) string {
 	r := Region{Mask: ^uintptr(0), space: space{extent: ^uintptr(0)}}
 	if form != Plain {
-		r.Mem, r.extent = unsafe.Pointer(&constants.memory), maxConstantBytes
+		r.Mem, r.extent = unsafe.Pointer(&constantBytes), maxConstantBytes
 	}
 	n := 0
 	for r.Bytes(p, n+1)[n] != 0 {
