@@ -113,7 +113,10 @@ const (
 
 // ServiceConfig is the row of ServiceConfigTable.
 type ServiceConfig struct {
-	Consensus                             string  `json:"consensus,omitempty"`
+	Consensus string `json:"consensus,omitempty"`
+	// Erasure is Concordat's own. It is nil until members vote for set_erasure.
+	Erasure *ErasureRule `json:"erasure,omitempty"`
+
 	MaximumNodeCertificateValidityDays    *uint64 `json:"maximum_node_certificate_validity_days,omitempty"`
 	MaximumServiceCertificateValidityDays *uint64 `json:"maximum_service_certificate_validity_days,omitempty"`
 	RecentCoseProposalsWindowSize         *uint64 `json:"recent_cose_proposals_window_size,omitempty"`

@@ -30,6 +30,8 @@ const (
 	TypeApproval    = "recovery_approval"
 	TypeCheckIn     = "follower_check_in"
 	TypeFollowerKey = "follower_key"
+	// TypeKeyringReport says which files of the keyring an organisation has: see ledger/keyring.
+	TypeKeyringReport = "keyring_report"
 )
 
 const (

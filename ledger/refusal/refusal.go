@@ -27,6 +27,10 @@ var (
 	ErrInvalid = errors.New("the transaction was rolled back")
 )
 
+// ErrNoKeyring means that this node can neither seal nor open erasable values now: it has not
+// loaded the keyring, or it knows no primary and so may have missed an erasure.
+var ErrNoKeyring = errors.New("this node cannot use the keyring of erasable data now: try again, and run `concordat status` if that lasts")
+
 // ErrNotSent is wrapped if a request certainly did not reach the other node that should carry it
 // out.
 var ErrNotSent = errors.New("the other node could not be reached")

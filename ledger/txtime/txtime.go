@@ -10,7 +10,7 @@ import (
 	"concordat/ledger/kv"
 )
 
-// Table has one row: the time of the newest transaction that asked for it, in decimal. CCF no
+// Table has a row with the time of the newest transaction that asked for it, in decimal. CCF no
 // longer uses this table. Auditors of earlier releases know its name, whereas they would remark on
 // each write to a new one.
 const Table = "public:ccf.internal.values"

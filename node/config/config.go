@@ -20,6 +20,7 @@ type Node struct {
 	Ledger            Ledger          `key:"ledger"`
 	Snapshots         Snapshots       `key:"snapshots"`
 	Models            Models          `key:"models"`
+	Keyring           Keyring         `key:"keyring"`
 	Logging           Logging         `key:"logging"`
 	Consensus         Consensus       `key:"consensus"`
 	LedgerSignatures  Signatures      `key:"ledger_signatures"`
@@ -309,6 +310,11 @@ type Models struct {
 	MaxMemory         Size   `key:"max_memory"`
 	MaxRun            Size   `key:"max_run_memory"`
 	MaxConcurrentRuns uint64 `key:"max_concurrent_runs"`
+}
+
+// Keyring is Concordat's own. It says where a node stores the keys of erasable data.
+type Keyring struct {
+	Directory string `key:"directory,path"` // "" is the folder keyring beside the ledger's
 }
 
 // Cleanup removes old files that are not needed, or that are elsewhere too. Nil removes none.

@@ -22,6 +22,9 @@ func (f Folder) Path(name string) string {
 // ModelsBeside returns the default folder of models for a folder of the ledger.
 func ModelsBeside(ledger string) string { return filepath.Join(ledger, "..", "models") }
 
+// KeyringBeside returns the default folder of the keyring for a folder of the ledger.
+func KeyringBeside(ledger string) string { return filepath.Join(ledger, "..", "keyring") }
+
 // maxNamedFileSize bounds each file that the configuration names, in bytes.
 const maxNamedFileSize = 64 << 20
 

@@ -21,8 +21,8 @@ type keyedPath struct {
 	field     reflect.Value
 }
 
-// configuredPaths returns the values of all keys with the option "path", and the folder of models
-// if it follows from the ledger's. Only a node that may found a service reads command.start.
+// configuredPaths returns the values of all keys with the option "path", and the folders that
+// follow from the ledger's. Only a node that may found a service reads command.start.
 func (n *Node) configuredPaths() []keyedPath {
 	used := *n
 	if used.Command.Type != "Start" && used.Command.Type != "Auto" {
@@ -30,6 +30,9 @@ func (n *Node) configuredPaths() []keyedPath {
 	}
 	if used.Models.Directory == "" {
 		used.Models.Directory = ModelsBeside(used.Ledger.Directory)
+	}
+	if used.Keyring.Directory == "" {
+		used.Keyring.Directory = KeyringBeside(used.Ledger.Directory)
 	}
 	return collectPaths("", reflect.ValueOf(used), false)
 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"concordat/js-apps/erasure"
 	"concordat/ledger"
 	"concordat/ledger/keys"
 	"concordat/ledger/refusal"
@@ -69,6 +70,8 @@ type Config struct {
 	DiskFull func(actor string) bool
 	// Clock is the source of the times of transactions; nil for the machine's clock.
 	Clock func() (time.Time, error)
+	// Erasure has the keys of erasable data; nil if there are none.
+	Erasure erasure.Node
 	// Budget bounds the memory of requests; nil for no bound.
 	Budget *budget.Budget
 	// Writes admits writes by the time that their commit will take; nil admits all. Its owner
