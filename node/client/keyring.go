@@ -1,0 +1,52 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+
+	"concordat/ledger"
+	"concordat/ledger/keyring"
+)
+
+// Keyring asks what the nodes and the organisations have of the keyring. Nothing in the response is
+// verified. A node before 0.5.0 counts as one of a service without the vote set_erasure.
+func (c *Client) Keyring(ctx context.Context) (*keyring.Status, error) {
+	return c.fetchKeyringStatus(ctx, "/node/keyring")
+}
+
+// LocalKeyring is Keyring with only the answering node in Nodes, so it waits for no other node.
+func (c *Client) LocalKeyring(ctx context.Context) (*keyring.Status, error) {
+	return c.fetchKeyringStatus(ctx, "/node/keyring?local=true")
+}
+
+func (c *Client) fetchKeyringStatus(ctx context.Context, path string) (*keyring.Status, error) {
+	s := new(keyring.Status)
+	if err := c.GetJSON(ctx, path, s); err != nil && !NotThere(err) {
+		return nil, err
+	}
+	return s, nil
+}
+
+// ReportKeyring submits a message of type cose.TypeKeyringReport that a member or its follower has
+// signed. It may be repeated.
+func (c *Client) ReportKeyring(ctx context.Context, memberID string,
+	envelope []byte) (ledger.TxID, error) {
+	a, err := c.postCOSE(ctx, "/gov/recovery/keyring/"+memberID, envelope)
+	if err != nil {
+		return ledger.TxID{}, err
+	}
+	return a.TxID(), nil
+}
+
+// ReportBackupKeyring tells one node which files of the keyring a backup retains. backupID has up
+// to 64 characters, and is the same in each report about that backup.
+func (c *Client) ReportBackupKeyring(ctx context.Context, backupID string, r keyring.Report) error {
+	path := "/node/keyring_files:report?backup=" + url.QueryEscape(backupID)
+	a, err := c.Do(ctx, http.MethodPost, path,
+		http.Header{"Content-Type": {"application/json"}}, r.Marshal())
+	if err != nil {
+		return err
+	}
+	return a.Err()
+}
