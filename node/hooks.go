@@ -31,6 +31,7 @@ func (n *Node) registerHooks() {
 	n.rekeyer.RegisterHooks(n.state)
 	n.snapshots.RegisterHooks(n.state)
 	n.readiness.RegisterHooks(n.state)
+	n.keyring.RegisterHooks(n.state)
 }
 
 // onSnapshotLoaded runs the work of the hooks for a state that came from a snapshot, which calls

@@ -42,6 +42,7 @@ import (
 	"concordat/node/history/index"
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
+	"concordat/node/keyrings"
 	"concordat/node/outputs"
 	"concordat/node/recovery"
 	"concordat/node/recovery/lineage"
@@ -93,6 +94,7 @@ type Node struct {
 	scrubber  *scrub.Scrubber
 	backup    scrub.Backup
 	rekeyer   *cluster.Rekeyer
+	keyring   *keyrings.Keeper
 	// snapshots writes this node's snapshots.
 	snapshots *snapshots.Maker
 	// downloads are those of snapshots from this node. fetchTurn is snapshots.Chooser.Turn.
@@ -234,6 +236,7 @@ func (n *Node) initComponents() (err error) {
 	n.gov.Releases = n.cluster.Releases()
 	n.recovery.Cluster = n.cluster
 	n.readiness = n.newReadinessMonitor()
+	n.keyring = n.newKeyringKeeper()
 	if err := n.wireEndpoints(); err != nil {
 		return err
 	}
@@ -286,6 +289,7 @@ func (n *Node) startReplica(origin consensus.Origin, files *chunk.Writer,
 	n.goBackground(n.disks.Run)
 	n.startFolderProbes()
 	n.goBackground(n.cluster.Run)
+	n.goBackground(n.keyring.Run)
 	n.goBackground(func(ctx context.Context) {
 		n.recovery.AwaitProvenTables(ctx)
 		n.endpoints.TokenKeys.Run(ctx, endpoints.KeyLedger{Replica: replica})

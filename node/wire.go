@@ -97,7 +97,7 @@ func (n *Node) endpointsConfig(files *snapshots.Files) endpoints.Config {
 			},
 			Topology: n.cluster, Forwarder: n.cluster, Interfaces: n.rpc.Rules(),
 			MaxUncommitted: o.Config.Consensus.MaxUncommitted, DiskFull: n.disks.RefusesWrites,
-			Budget: n.budget, Writes: n.writes,
+			Budget: n.budget, Writes: n.writes, Erasure: n.keyring,
 			Receipt: n.history.Receipt, Log: o.Log, Observe: o.Observe,
 			Welcome: endpoints.Welcome(n.rpc.Published, n.serviceCert.Load,
 				func(i *server.Interface) *x509.Certificate { return n.server.Certificate(i) }),
@@ -112,9 +112,8 @@ func (n *Node) endpointsConfig(files *snapshots.Files) endpoints.Config {
 		GovernanceOpen: func() bool {
 			return n.certificates.endorsed.Load() && n.currentReplica() != nil
 		},
-		AppOpen: func() bool {
-			return n.appOpen.Load() && n.currentReplica() != nil && !n.recovery.InProgress()
-		},
+		AppOpen:      n.isAppOpen,
+		Keyring:      n.keyring,
 		HasFreeSpace: n.hasFreeSpace,
 		Unsealing:    func() bool { return n.stage.Load() == operator.ReadingPrivateLedger },
 		Approvals:    n.recovery.ApprovalStatus,
@@ -130,6 +129,11 @@ func (n *Node) endpointsConfig(files *snapshots.Files) endpoints.Config {
 		KeyRefreshInterval: o.Config.JWT.RefreshInterval.Duration, Random: o.Random, Now: o.Now,
 		Log: o.Log,
 	}
+}
+
+// isAppOpen reports whether the service is open, and this node has its whole state.
+func (n *Node) isAppOpen() bool {
+	return n.appOpen.Load() && n.currentReplica() != nil && !n.recovery.InProgress()
 }
 
 // channelDays is the validity of the certificate on channels between nodes. It can be long, because
@@ -157,7 +161,8 @@ func (n *Node) clusterConfig() cluster.Config {
 		Archive:   n.archive,
 		Storage:   operatorView{Node: n}.Storage,
 		HasDamage: func() bool { return n.scrubber.HasLedgerDamage() }, Suspect: n.suspectEntry,
-		Models: func() cluster.Models { return n.endpoints.Models() },
+		Models:  func() cluster.Models { return n.endpoints.Models() },
+		Keyring: func() cluster.Keyring { return n.keyring },
 		Backfills: (c.Command.Type == "Join" || n.opts.isAuto()) &&
 			c.Command.Join.FetchLedger,
 		ArchivedExternally: !c.Command.Join.FetchLedger,

@@ -76,6 +76,8 @@ type Config struct {
 	Suspect func(ledger.Seqno)
 	// Models returns the sealed files of models.
 	Models func() Models
+	// Keyring returns the files of the keyring of erasable data.
+	Keyring func() Keyring
 	// Backfills is true if the node copies the ledger before the snapshot that it started from.
 	Backfills bool
 	// ArchivedExternally is true if the operator keeps the beginning of the ledger outside of the

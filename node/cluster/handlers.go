@@ -35,6 +35,7 @@ func (s peerServer) streamHandlers() map[peer.Kind]peer.Handler {
 		peer.KindReadiness:     s.handleReadiness,
 		peer.KindClock:         s.handleClock,
 		peer.KindSuccessorUsed: s.handleSuccessorUsed,
+		peer.KindKeyringStatus: s.handleKeyringStatus, peer.KindKeyring: s.handleKeyring,
 	}
 }
 

@@ -256,7 +256,8 @@ func (p *LedgerReader) fetchReport(ctx context.Context,
 func (p *LedgerReader) localReport() membership.LedgerReport {
 	h := p.localLedgerReport()
 	h.Elsewhere = p.cfg.ArchivedExternally
-	h.Models = p.cfg.Models != nil && p.cfg.Models().IsFetching()
+	h.Models = p.cfg.Models != nil && p.cfg.Models().IsFetching() ||
+		p.cfg.Keyring != nil && p.cfg.Keyring().IsFetching()
 	return h
 }
 

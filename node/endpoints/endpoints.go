@@ -37,6 +37,7 @@ import (
 	"concordat/node/history"
 	"concordat/node/history/index"
 	"concordat/node/http/frontend"
+	"concordat/node/keyrings"
 	"concordat/node/recovery/readiness"
 
 	"concordat/node/metrics"
@@ -86,6 +87,8 @@ type Config struct {
 	Approvals gov.ApprovalStatus
 	// Readiness takes the check-ins of followers.
 	Readiness *readiness.Monitor
+	// Keyring has the keys of erasable data.
+	Keyring *keyrings.Keeper
 
 	// Endpoints are native endpoints beside those of the JavaScript application. App makes the
 	// application that is compiled in; nil for none.
@@ -290,7 +293,7 @@ func (s *Set) buildActors(c *Config, application frontend.Actor) []frontend.Acto
 			Evidence: c.Verifiers, Rand: c.Random, OnPending: c.Cluster.MarkSeen,
 			IsRunning: c.Cluster.IsRunning, Reach: c.Cluster.Reach, DialError: c.Cluster.DialError,
 		},
-		NodeCert: policies.NodeCert(), Now: c.Now, Files: c.Files,
+		NodeCert: policies.NodeCert(), Now: c.Now, Files: c.Files, Keyring: c.Keyring,
 		Series: (&monitor.Monitor{
 			Node: c.Node, Version: c.Version, Snapshots: c.Files.Snapshots, TokenKeys: s.TokenKeys,
 			Ledger: c.LedgerMetrics, Scripts: &s.scripts, Proposals: s.proposals.CountOpen,

@@ -25,7 +25,8 @@ type LedgerReport struct {
 	Copying bool `json:"copying"` // they do not yet, and it tries to get the rest
 	// Elsewhere is true if its operator keeps the beginning of the ledger outside of the nodes.
 	Elsewhere bool `json:"elsewhere,omitempty"`
-	// Models is true while it fetches files of models, which retired nodes may have alone, too.
+	// Models is true while it fetches files of models or the keyring, which retired nodes may have
+	// alone, too.
 	Models bool `json:"models,omitempty"`
 }
 

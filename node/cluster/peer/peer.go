@@ -74,6 +74,8 @@ const (
 	KindClock     Kind = 27 // response: the JSON of this node's clock
 	// request: the id of a user's new certificate, which ends the former one by its use
 	KindSuccessorUsed Kind = 31
+	KindKeyringStatus Kind = 32 // response: the JSON of what this node has of the keyring
+	KindKeyring       Kind = 33 // request: the name of a file of the keyring; response: the file
 )
 
 // requiredLevel returns the level that the caller of a kind needs. Undeclared kinds need a voter.

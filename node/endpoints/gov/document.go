@@ -108,6 +108,7 @@ var operations = []apiOperation{
 	{verb: "POST", path: "/recovery/approvals/{memberId}", summary: "Approve a recovered service. Not part of CCF.", signed: "recovery_approval", payload: "Approval"},
 	{verb: "GET", path: "/recovery/readiness", summary: "See how each node would boot, and what followers have seen. Not part of CCF.", result: "Readiness", query: booleanQuery("local")},
 	{verb: "POST", path: "/recovery/readiness/{memberId}", summary: "Check in as a member's follower. Not part of CCF.", signed: "follower_check_in", payload: "CheckIn", query: booleanQuery("ready")},
+	{verb: "POST", path: "/recovery/keyring/{memberId}", summary: "Report which files of the keyring an organisation retains. Not part of CCF.", signed: "keyring_report", payload: "KeyringReport"},
 	{verb: "GET", path: "/service/constitution", summary: "Read the constitution.", result: "Text", content: typeJS},
 	{verb: "GET", path: "/service/info", summary: "Read the identity and the configuration of the service.", result: "ServiceInfo"},
 	{verb: "GET", path: "/service/overview", summary: "See what was decided since the founding, and who could read or decide alone. Not part of CCF.", result: "Overview"},

@@ -115,6 +115,7 @@ func TestAFollowersKeyOpensTwoRoutes(t *testing.T) {
 		cose.TypeProposal, cose.TypeBallot, cose.TypeWithdrawal, cose.TypeAck, cose.TypeStateDigest,
 		cose.TypeRecoveryShare, cose.TypePreview, cose.TypeRoot, cose.TypeLoss,
 		cose.TypeCheckpoints, cose.TypeApproval, cose.TypeCheckIn, cose.TypeFollowerKey,
+		cose.TypeKeyringReport,
 	}
 	var opened []string
 	for _, e := range s.endpoints {
@@ -140,6 +141,7 @@ func TestAFollowersKeyOpensTwoRoutes(t *testing.T) {
 	fixture.SlicesEqual(t, opened, []string{
 		"/recovery/approvals/{memberId} recovery_approval",
 		"/recovery/readiness/{memberId} follower_check_in",
+		"/recovery/keyring/{memberId} keyring_report",
 	})
 }
 

@@ -105,6 +105,7 @@ func (h *Handlers) Endpoints() []frontend.Endpoint {
 	e = append(e, h.approvalEndpoints()...)
 	e = append(e, h.readinessEndpoints()...)
 	e = append(e, followerKeyEndpoints()...)
+	e = append(e, keyringReportEndpoint())
 	for i := range e {
 		if e[i].Mode == frontend.ReadWrite {
 			e[i].Handler = h.withWriteLock(e[i].Handler)

@@ -68,6 +68,7 @@ var schemas = jsonObject{
 	"CheckIn":   objectSchema(jsonObject{"seqno": number, "service": id}),
 	"Readiness": readinessSchema,
 
+	"KeyringReport":     keyringReportSchema,
 	"FollowerKey":       followerKeySchema,
 	"FollowerKeyStatus": followerKeyStatusSchema,
 

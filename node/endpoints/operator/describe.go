@@ -201,6 +201,7 @@ var docsByRoute = map[string]frontend.Doc{
 	"GET /network/upgrade":            responseDoc(upgradeSchema),
 	"GET /network/vacant_seats":       responseDoc(vacantSeatsSchema),
 	"GET /network/storage":            responseDoc(storageSchema),
+	"GET /keyring":                    responseDoc(keyringSchema),
 	"GET /time":                       responseDoc(timeSchema),
 	"DELETE /network/nodes/{node_id}": responseDoc(flag),
 	"GET /network/expiry":             responseDoc(object(schemaMembers{"warnings": list(warningSchema)})),

@@ -106,7 +106,16 @@ func (h *handlers) fileEndpoints() []frontend.Endpoint {
 	add("/model_files/{file_name}", featureChunks, false, func(c *frontend.Context) error {
 		return sealedFile.serveFile(c, c.Param("file_name"))
 	})
+	add("/keyring_files", featureChunks, false, h.listKeyringFiles)
+	add("/keyring_files/{file_name}", featureChunks, false, func(c *frontend.Context) error {
+		return h.getKeyringFile(c, sums)
+	})
 	add("/ledger_entries", featureChunks, false, h.getLedgerEntries)
+	return append(list, h.filePostEndpoints()...)
+}
+
+// filePostEndpoints returns those by which backups ask for files, and report what they have.
+func (h *handlers) filePostEndpoints() (list []frontend.Endpoint) {
 	addPost := func(path, feature string, handler func(*frontend.Context) error) {
 		list = append(list, frontend.Endpoint{
 			Verb: http.MethodPost, Path: path, Mode: frontend.ReadWrite,
@@ -115,10 +124,15 @@ func (h *handlers) fileEndpoints() []frontend.Endpoint {
 	}
 	addPost("/snapshot:create", featureCreateSnapshot, createSnapshot)
 	addPost("/ledger_chunk:create", featureCreateChunk, h.endChunk)
-	return append(list, frontend.Endpoint{
-		Verb: http.MethodPost, Path: "/backup:report", Mode: frontend.NoTx, Hidden: true,
-		Forwarding: frontend.ForwardNever, Feature: featureChunks, Handler: h.reportBackup,
-	})
+	addReport := func(path string, handler func(*frontend.Context) error) {
+		list = append(list, frontend.Endpoint{
+			Verb: http.MethodPost, Path: path, Mode: frontend.NoTx, Hidden: true,
+			Forwarding: frontend.ForwardNever, Feature: featureChunks, Handler: handler,
+		})
+	}
+	addReport("/backup:report", h.reportBackup)
+	addReport("/keyring_files:report", h.reportKeyringFiles)
+	return list
 }
 
 // noStore is for responses that soon change.

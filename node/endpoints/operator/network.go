@@ -33,6 +33,7 @@ func (h *handlers) networkEndpoints() []frontend.Endpoint {
 			frontend.ReadOnly, h.getVacantSeats),
 		getEndpoint("/network/upgrade", frontend.ForwardNever, frontend.ReadOnly, h.getUpgrade),
 		getEndpoint("/network/storage", frontend.ForwardNever, frontend.NoTx, h.getStorage),
+		getEndpoint("/keyring", frontend.ForwardNever, frontend.NoTx, h.getKeyring),
 		getEndpoint("/time", frontend.ForwardNever, frontend.ReadOnly, h.Time),
 		{Verb: http.MethodDelete, Path: "/network/nodes/{node_id}", Handler: h.deleteNode, Doc: &frontend.Doc{}},
 	}

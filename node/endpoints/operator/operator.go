@@ -22,6 +22,7 @@ import (
 	"concordat/node/history/index"
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
+	"concordat/node/keyrings"
 	"concordat/node/recovery/election"
 	"concordat/node/scrub"
 )
@@ -125,6 +126,8 @@ type Config struct {
 	Now     func() time.Time
 	// Files may be read over HTTP; nil for none.
 	Files *FileStore
+	// Keyring has the keys of erasable data.
+	Keyring *keyrings.Keeper
 	// Series answers in a text format that Prometheus reads.
 	Series func(c *frontend.Context, format string) error
 	// History responds with what this node counted in the last day.

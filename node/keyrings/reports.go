@@ -1,0 +1,92 @@
+package keyrings
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"sync"
+
+	"concordat/governance/tables"
+	"concordat/js-apps/erasure"
+	"concordat/ledger/keyring"
+	"concordat/ledger/kv"
+)
+
+// reportsTable has each member's last keyring.Report.
+const reportsTable = "ccf.internal.concordat.keyring_reports"
+
+// RecordReport stores a member's report, unless it says the same as the last one.
+func RecordReport(tx *kv.Tx, memberID string, payload []byte) error {
+	report, err := keyring.ParseReport(payload)
+	if err != nil {
+		return err
+	}
+	record, _ := keyring.ReadRecord(tx)
+	_, exists := erasure.PunctureSeqno(tx, report.Current.Generation)
+	if report.Current.ID != record.ID || report.Current.Era != record.Era || !exists {
+		return errors.New("its current file is not one of this service: ask the service for its keyring again")
+	}
+	row, table := report.Marshal(), tx.Map(reportsTable)
+	if last, _ := table.Get([]byte(memberID)); !bytes.Equal(last, row) {
+		table.Put([]byte(memberID), row)
+	}
+	return nil
+}
+
+// readMembers returns the active members with their reports.
+func readMembers(tx *kv.Tx) (members []keyring.MemberStatus) {
+	tables.Members.EachReadable(tx, func(id string, m tables.MemberInfo) {
+		if m.Status == tables.MemberActive {
+			members = append(members, keyring.MemberStatus{MemberID: id})
+		}
+	})
+	for i := range members {
+		row, _ := tx.Map(reportsTable).Get([]byte(members[i].MemberID))
+		if report, err := keyring.ParseReport(row); err == nil {
+			members[i].Report = &report
+		}
+	}
+	return members
+}
+
+const (
+	maxBackups      = 16
+	maxBackupIDSize = 64
+)
+
+// backupReports has the files that each backup has reported to this node.
+type backupReports struct {
+	sync.Mutex
+	files map[string][]keyring.Name
+}
+
+// ObserveBackup takes a backup's word for its files. A report without files withdraws the last.
+func (k *Keeper) ObserveBackup(id string, payload []byte) error {
+	report, err := keyring.ParseReport(payload)
+	if err != nil {
+		return err
+	}
+	b := &k.backups
+	b.Lock()
+	defer b.Unlock()
+	switch {
+	case id == "" || len(id) > maxBackupIDSize:
+		return fmt.Errorf("the id of a backup has 1 to %d bytes", maxBackupIDSize)
+	case len(report.Files) == 0:
+		delete(b.files, id)
+	case b.files[id] == nil && len(b.files) >= maxBackups:
+		return fmt.Errorf("%d other backups have reported to this node: use another node", maxBackups)
+	default:
+		b.files[id] = report.Files
+	}
+	return nil
+}
+
+func (b *backupReports) list() (all []keyring.Name) {
+	b.Lock()
+	defer b.Unlock()
+	for _, files := range b.files {
+		all = append(all, files...)
+	}
+	return keyring.Listed(all)
+}

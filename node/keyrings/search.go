@@ -1,0 +1,130 @@
+package keyrings
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"concordat/ledger/base/silence"
+	"concordat/ledger/keyring"
+)
+
+// fetchIdleTimeout ends the transfer of a file from a node that sends nothing for that long.
+const fetchIdleTimeout = 20 * time.Second
+
+var errLost = errors.New("no node has a keyring that fits the ledger: copy the folder keyring of a follower or a backup into keyring.directory, or have members vote for accept_keyring_loss")
+
+// fileSearch is what a node remembers between rounds while it has no ring.
+type fileSearch struct {
+	// proposed is the file with which this node has asked to begin an era.
+	proposed *keyring.File
+	// unfit has the punctures of the files that lacked a key, so that they are not fetched again.
+	unfit map[keyring.Name]keyring.Spans
+	// incompleteSince is when the primary first missed the files of a node for a new era.
+	incompleteSince time.Time
+}
+
+// offer is a file of the committed keyring, and a node that has it.
+type offer struct {
+	name keyring.Name
+	node string
+}
+
+// listOffers puts the files of the record's era first, and otherwise the newer ones.
+func (k *Keeper) listOffers(nodes []keyring.NodeStatus) []offer {
+	var ofEra, others []offer
+	for _, node := range nodes {
+		names := node.Files
+		if node.Current != nil && !slices.Contains(names, *node.Current) {
+			names = append(slices.Clip(names), *node.Current)
+		}
+		for _, name := range names {
+			switch record := k.committed.record; {
+			case name.ID != record.ID:
+			case name.Era == record.Era:
+				ofEra = append(ofEra, offer{name, node.NodeID})
+			default:
+				others = append(others, offer{name, node.NodeID})
+			}
+		}
+	}
+	newerFirst := func(a, b offer) int { return b.name.Compare(a.name) }
+	slices.SortStableFunc(ofEra, newerFirst)
+	slices.SortStableFunc(others, newerFirst)
+	return append(ofEra, others...)
+}
+
+func (k *Keeper) openOffer(ctx context.Context, o offer) (*keyring.File, error) {
+	ctx, timer := silence.WithTimeout(ctx, fetchIdleTimeout)
+	defer timer.Stop()
+	var content []byte
+	var err error
+	if o.node == k.cfg.NodeID {
+		content, err = k.ReadFile(o.name)
+	} else {
+		content, err = k.cfg.Peers.FetchKeyring(ctx, o.node, o.name)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return keyring.Open(content, k.committed.secrets.fileKey)
+}
+
+// findFile returns the first file that is of the record's era, or lacks only unneeded leaves. It
+// also reports whether it has passed over a file that it could not read.
+func (k *Keeper) findFile(ctx context.Context, offers []offer,
+	unneeded keyring.Spans) (found *keyring.File, hasMissed bool) {
+	missed := map[keyring.Name]bool{}
+	for _, o := range offers {
+		if len(k.search.unfit[o.name].Without(unneeded)) > 0 {
+			continue
+		}
+		file, err := k.openOffer(ctx, o)
+		if err != nil {
+			missed[o.name] = true
+			continue
+		}
+		delete(missed, o.name)
+		punctured := file.Ring.Punctured()
+		if k.committed.isOfEra(file) || len(punctured.Without(unneeded)) == 0 {
+			return file, len(missed) > 0
+		}
+		if k.search.unfit == nil {
+			k.search.unfit = map[keyring.Name]keyring.Spans{}
+		}
+		k.search.unfit[o.name] = punctured
+	}
+	return nil, len(missed) > 0
+}
+
+// loadRing takes any file that has all live keys. Its age does not matter, so a host gains nothing
+// by putting an older one back.
+func (k *Keeper) loadRing(ctx context.Context) error {
+	c, file := &k.committed, k.search.proposed
+	if file == nil || file.Name.ID != c.record.ID ||
+		len(file.Ring.Punctured().Without(c.punctured)) > 0 {
+		own := keyring.NodeStatus{
+			NodeID: k.cfg.NodeID, Files: slices.Collect(maps.Keys(k.folder.verified)),
+		}
+		file, _ = k.findFile(ctx, k.listOffers([]keyring.NodeStatus{own}), c.punctured)
+	}
+	if file == nil {
+		nodes := k.pollNodes(ctx, k.cfg.Peers.FileSources(), pollTimeout)
+		file, _ = k.findFile(ctx, k.listOffers(nodes), c.punctured)
+	}
+	if file == nil {
+		if c.record.Ready {
+			return errNotFetched
+		}
+		return nil // the primary has yet to store it, or will make another
+	}
+	k.ring, k.loadedGeneration, k.search = file.Ring.Puncture(c.punctured), 0, fileSearch{}
+	if c.isOfEra(file) {
+		k.loadedGeneration = file.Name.Generation
+	}
+	return nil
+}
+
+var errNotFetched = errors.New("this node has no keyring that fits the ledger, and got none from another node yet: run `concordat status` if that lasts")
