@@ -255,6 +255,9 @@ func (e *Engine) checkAppliedWrites(tx *kv.Tx, text string) error {
 		err = checkAuthorityChange(tx)
 	}
 	if err == nil {
+		err = checkErasureChange(tx)
+	}
+	if err == nil {
 		err = e.checkBuiltinApp(tx)
 	}
 	if err != nil {

@@ -78,7 +78,7 @@ type Field struct {
 	Default string `json:"default,omitempty"`
 	// Choices are the possible values of a Choice, or the names in Numbers.
 	Choices []string `json:"choices,omitempty"`
-	// Min and Max bound a Number; 0 for no upper bound.
+	// Min and Max bound a Number or Period; 0 for no upper bound.
 	Min int `json:"least,omitempty"`
 	Max int `json:"most,omitempty"`
 	// Digits is the number of digits of Hex and HexList; 0 for any.
@@ -111,6 +111,7 @@ const (
 	Name        Kind = "name" // of letters, digits and few other signs
 	Choice      Kind = "choice"
 	Number      Kind = "number" // a whole one
+	Period      Kind = "period" // written as 7d or 12h; a proposal has whole seconds
 	Switch      Kind = "switch" // true or false
 	Hex         Kind = "hex"    // digits, in lower case
 	ID          Kind = "id"     // of a member, user or node

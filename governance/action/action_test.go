@@ -145,7 +145,7 @@ func values(t *testing.T, f *action.Field, rsa string) []string {
 	valid := map[action.Kind]any{
 		action.Text: "https://x.example", action.Number: max(f.Min, 1), action.Switch: true,
 		action.Name: "a-1", action.Hex: hex, action.ID: id, action.Time: "2026-01-31T00:00:00Z",
-		action.List: []string{"a"}, action.HexList: []string{hex},
+		action.List: []string{"a"}, action.HexList: []string{hex}, action.Period: 60,
 		action.Data:        map[string]string{"a": "b"},
 		action.Numbers:     map[string]int{"boot_loader": 1, "tee": 0, "snp": 2, "microcode": 3},
 		action.Certificate: cert(t, "alice"), action.Identity: cert(t, "service"), action.Key: rsa,
@@ -203,6 +203,9 @@ func TestWhatPassesIsAccepted(t *testing.T) {
 		}
 		if a.Name == "set_disclosure" {
 			valid["to"] = `"2026-02-01T00:00:00+01:00"`
+		}
+		if a.Name == "accept_keyring_loss" {
+			valid["keyring"] = quoted(strings.Repeat("ab", 16) + "_1")
 		}
 		if a.Name == "move_node" {
 			valid["from"], valid["address"], valid["peer_address"] = `"a:1"`, `"B:1"`, `"[::1]:2"`
@@ -282,6 +285,10 @@ func TestParse(t *testing.T) {
 		{"set_user", "user_data", []string{`{"level":3`}, `"{\"level\":3" is not JSON`},
 		{"set_user", "user_data", []string{"teller"}, `"teller": want names with values`},
 		{"set_user", "user_data", []string{"a=1", "a=2"}, `"a=2": want`},
+		{"set_erasure", "grace_seconds", []string{"7d"}, "604800"},
+		{"set_erasure", "grace_seconds", []string{"90m"}, "5400"},
+		{"set_erasure", "grace_seconds", []string{"7"}, "want a period from 1 second to 365 days"},
+		{"set_erasure", "grace_seconds", []string{"5ms"}, "want a period"},
 		{"set_member", "recovery_role", []string{"owner"}, `"Owner"`},
 		{"set_member", "recovery_role", []string{"boss"}, "want one of NonParticipant, Participant, Owner"},
 		{"set_recovery_threshold", "recovery_threshold", []string{"2"}, "2"},

@@ -93,6 +93,9 @@ func (f *Field) expectedForm() string {
 		return "at most 64 letters, digits, '.', '_' and '-', with a letter or digit first"
 	case Number:
 		return f.formatRange()
+	case Period:
+		return fmt.Sprintf("a period from %s to %s, as 7d, 12h, 30m or 10s",
+			FormatPeriod(uint64(f.Min)), FormatPeriod(uint64(f.Max)))
 	case Switch:
 		return "true or false"
 	case Hex, HexList:
@@ -172,7 +175,8 @@ func isHex(s string, digits int) bool {
 
 func (f *Field) checkNumber(n json.Number) string {
 	whole, err := strconv.Atoi(n.String())
-	if f.Kind != Number || err != nil || whole < f.Min || f.Max > 0 && whole > f.Max {
+	isNumeric := f.Kind == Number || f.Kind == Period
+	if !isNumeric || err != nil || whole < f.Min || f.Max > 0 && whole > f.Max {
 		return "want " + f.expectedForm()
 	}
 	return ""

@@ -148,6 +148,8 @@ func (a *Action) formatArg(name string, args Args, d *Directory, brief bool) str
 	switch f.Kind {
 	case Text, Name, Choice, Hex, Time:
 		s = args.clippedText(name)
+	case Period:
+		s = args.describePeriod(f)
 	case ID:
 		return d.formatSubject(f.Of, normalizeIfID(args.clippedText(name)), brief)
 	case Certificate:

@@ -33,6 +33,8 @@ func (f *Field) Parse(words ...string) (any, error) {
 			return nil, errors.New("want " + f.expectedForm())
 		}
 		return n, nil
+	case Period:
+		return f.parsePeriod(strings.TrimSpace(word))
 	case Switch:
 		yes, err := strconv.ParseBool(word)
 		if err != nil {

@@ -402,7 +402,7 @@ var actionTable = []Action{
 		titleTemplate: "No recovery by the followers' approval",
 		template:      "Lets the members' followers open no more recovered services.",
 	},
-	setDisclosure, removeDisclosure,
+	setDisclosure, removeDisclosure, setErasure, acceptKeyringLoss,
 	{
 		Name: "set_follower_keys", Topic: Secrets,
 		About:         "Let followers have keys of their own, so that voting keys can stay offline",

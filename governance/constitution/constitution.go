@@ -58,6 +58,8 @@ var (
 	disclosures string
 	//go:embed js/authorities.js
 	authorities string
+	//go:embed js/erasure.js
+	erasure string
 	//go:embed js/roles.js
 	roles string
 )
@@ -79,6 +81,7 @@ func Files() []File {
 		{"rotation.js", rotation},
 		{"former.js", former},
 		{"disclosures.js", disclosures},
+		{"erasure.js", erasure},
 	}
 }
 
@@ -114,6 +117,7 @@ var addOns = []addOn{
 	{rotation, []string{"rotate_organisation_keys"}},
 	{former, []string{"allow_revoked_keys", "record_former_member"}},
 	{disclosures, []string{"set_disclosure", "remove_disclosure"}},
+	{erasure, []string{"set_erasure", "accept_keyring_loss"}},
 }
 
 func (a *addOn) isIncludedIn(constitution string) bool {

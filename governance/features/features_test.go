@@ -110,3 +110,48 @@ func TestADeclarationIsRead(t *testing.T) {
 	_, ok = Declared(newNode(nil, "unknown"))
 	fixture.Equal(t, ok, false)
 }
+
+func TestAVoteAssumesNothingOfANodeThatCanAnswer(t *testing.T) {
+	for _, c := range []struct {
+		isNew, isRunning bool
+		answer, want     string
+	}{
+		{true, true, Release4, ""},
+		{true, true, Release3, "node b lacks provable"},
+		{true, true, "", "has not answered"},
+		{true, false, "", "has not answered"},
+		{false, true, Release3, "node b lacks provable"},
+		{false, true, "", "has not answered"},
+		{false, false, "", ""}, // a dead node or a vacant seat
+	} {
+		r, tx := &Releases{}, begin(t)
+		node := newNode(r, "unknown")
+		r.SetProbe(func(string) bool {
+			if c.answer != "" {
+				r.Learn(node, c.answer)
+			}
+			return c.isRunning
+		})
+		first := func() { fixture.Check(t, tables.Nodes.Put(tx, "b", *node)) }
+		vote := func() { put(tx, tables.EndpointsTable, `{"provable":true}`) }
+		if c.isNew {
+			first, vote = vote, first
+		}
+		first()
+		before := r.Gaps(tx)
+		vote()
+		fixture.Equal(t, r.NewGap(tx, r.Gaps(tx)), "", "a vote about something else")
+		why := r.NewGap(tx, before)
+		fixture.Equal(t, why == "", c.want == "", c, why)
+		fixture.Contains(t, why, c.want)
+	}
+}
+
+func TestNoEarlierNodeSupportsErasure(t *testing.T) {
+	tx := begin(t)
+	fixture.Check(t, tables.Config.Put(tx, tables.ServiceConfig{}))
+	fixture.Equal(t, len(Used(tx)), 0)
+	fixture.Check(t, tables.Config.Put(tx, tables.ServiceConfig{Erasure: &tables.ErasureRule{}}))
+	put(tx, tables.ModulesTable, "concordat.erasure.erase(id)")
+	fixture.Equal(t, strings.Join(OfRelease(Release4).Lacks(tx), " "), "erasure concordat.erasure")
+}

@@ -66,6 +66,8 @@ var all = []Feature{
 	{"recurring", "0.5.0", endpointHas("recurring")},
 	{"concordat.jobs", "0.5.0", rowContains(tables.ModulesTable, "concordat.jobs")},
 	{"time_zones", "0.5.0", usesTimeZones},
+	{"erasure", "0.5.0", hasErasureRule},
+	{"concordat.erasure", "0.5.0", rowContains(tables.ModulesTable, "concordat.erasure")},
 }
 
 // Used returns the names of the features that a state uses.
@@ -124,6 +126,11 @@ func endpointsWith(property string, matches func(jsondoc.Value) bool) func(*kv.T
 func usesTimeZones(tx *kv.Tx) bool {
 	return endpointHas("web_globals")(tx) &&
 		rowContains(tables.ModulesTable, "timeZone", "DateTimeFormat")(tx)
+}
+
+func hasErasureRule(tx *kv.Tx) bool {
+	config, _, err := tables.Config.Get(tx)
+	return err == nil && config.Erasure != nil
 }
 
 // hasText matches a value that is this text, or has it at any depth.

@@ -30,19 +30,27 @@ func Seats(tx *kv.Tx) map[string]*tables.NodeInfo {
 	return seats
 }
 
-// Gaps is the set of the features in use that not all seats support.
-type Gaps map[string]bool
+// Gaps has the features in use that not all seats support.
+type Gaps struct {
+	seats map[string]*tables.NodeInfo
+	// Some seat lacks the certain ones. The possible ones add what one of an unknown release may lack.
+	certain, possible []string
+}
 
 // Gaps compares what a state uses with what its seats support.
-func (r *Releases) Gaps(tx *kv.Tx) Gaps {
-	gaps := Gaps{}
+func (r *Releases) Gaps(tx *kv.Tx) (gaps Gaps) {
 	if r == nil {
 		return gaps
 	}
-	for _, seat := range Seats(tx) {
-		for _, name := range r.Support(seat).Lacks(tx) {
-			gaps[name] = true
+	gaps.seats = Seats(tx)
+	for _, seat := range gaps.seats {
+		support := r.Support(seat)
+		lacks := support.Lacks(tx)
+		gaps.certain = append(gaps.certain, lacks...)
+		if support.Version == "" {
+			lacks = Used(tx)
 		}
+		gaps.possible = append(gaps.possible, lacks...)
 	}
 	return gaps
 }
@@ -54,11 +62,33 @@ func (r *Releases) NewGap(tx *kv.Tx, before Gaps) string {
 	}
 	seats := Seats(tx)
 	for _, id := range slices.Sorted(maps.Keys(seats)) {
-		lacks := slices.DeleteFunc(withWayBack(tx, seats[id], r.Support(seats[id])).Lacks(tx),
-			func(name string) bool { return before[name] })
-		if len(lacks) > 0 {
-			return fmt.Sprintf("the program of node %s lacks %s", id, Describe(lacks))
+		if why := r.newGapOfSeat(tx, id, seats[id], before); why != "" {
+			return why
 		}
+	}
+	return ""
+}
+
+// newGapOfSeat asks a node for its release if that is unknown and matters. A seat whose node does
+// not run cannot answer and misreads nothing, so it counts as one of Release4, unless it is new.
+func (r *Releases) newGapOfSeat(tx *kv.Tx, id string, n *tables.NodeInfo, before Gaps) string {
+	isNew, excused := before.seats[id] == nil, Support{Features: before.possible}
+	if isNew {
+		excused.Features = before.certain
+	}
+	findLacks := func(s Support) []string { return excused.Without(withWayBack(tx, n, s).Lacks(tx)) }
+	unproven := findLacks(r.provenSupport(n))
+	if len(unproven) == 0 {
+		return ""
+	}
+	mustAnswer := r.Support(n).Version == "" && (r.probeRelease(id) || isNew)
+	support := r.Support(n)
+	if lacks := findLacks(support); len(lacks) > 0 {
+		return fmt.Sprintf("the program of node %s lacks %s", id, Describe(lacks))
+	}
+	if mustAnswer && support.Version == "" {
+		return fmt.Sprintf("node %s has not answered which release it runs, and may lack %s", id,
+			Describe(unproven))
 	}
 	return ""
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"concordat/governance/tables"
 	"concordat/ledger/kv"
@@ -81,7 +82,22 @@ func Declared(n *tables.NodeInfo) (s Support, ok bool) {
 // Releases remembers the releases of programs that declare nothing, as a node has found them out.
 // It knows them by their code, so also those of nodes that have stopped since. The zero value is
 // ready, and any goroutine may use it.
-type Releases struct{ byCode sync.Map }
+type Releases struct {
+	byCode sync.Map
+	probe  atomic.Pointer[Probe]
+}
+
+// Probe asks a node for its release now, and gives an answer to Learn. It reports whether the node
+// runs.
+type Probe func(nodeID string) (isRunning bool)
+
+// SetProbe lets a vote that follows a join at once find out the joiner's release.
+func (r *Releases) SetProbe(probe Probe) { r.probe.Store(&probe) }
+
+func (r *Releases) probeRelease(nodeID string) (isRunning bool) {
+	probe := r.probe.Load()
+	return probe != nil && (*probe)(nodeID)
+}
 
 func codeKey(n *tables.NodeInfo) [2]string {
 	measurement, hostData := n.Code()

@@ -193,7 +193,8 @@ func (x *entryCheck) replacedUserCert(account string) (old []byte, ok bool) {
 	return old, was && is && oldID != string(after)
 }
 
-// describeRecoveryChanges says whether fewer people are needed to reopen the ledger.
+// describeRecoveryChanges says whether fewer people are needed to reopen the ledger, and what
+// changes about the keyring.
 func (x *entryCheck) describeRecoveryChanges() (list []string) {
 	before := x.configBefore()
 	var now tables.ServiceConfig
@@ -208,7 +209,7 @@ func (x *entryCheck) describeRecoveryChanges() (list []string) {
 	if now.UnattendedRecovery && !before.UnattendedRecovery {
 		list = append(list, "recovery without members was allowed")
 	}
-	return list
+	return append(list, describeErasureChange(before.Erasure, now.Erasure)...)
 }
 
 // describeDecision says what an accepted proposal did to members, users, nodes, rules and code.

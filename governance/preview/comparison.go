@@ -168,6 +168,7 @@ func (c *stateComparison) runChecks() []Warning {
 	c.checkLeaversCallers()
 	c.checkEndpoints()
 	c.checkJobs()
+	c.checkErasure()
 	c.checkBuiltinApp()
 	c.checkModels()
 	c.checkExceptions()

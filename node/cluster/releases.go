@@ -18,6 +18,9 @@ import (
 // releaseInterval is the time between two looks for nodes of an unknown release.
 const releaseInterval = 500 * time.Millisecond
 
+// voteProbeTimeout is the longest that a vote waits for a node to tell its release.
+const voteProbeTimeout = 5 * time.Second
+
 // firstCalls has, newest first, a harmless call that each release was the first to serve.
 var firstCalls = []struct {
 	release string
@@ -34,21 +37,33 @@ func (c *Channels) Releases() *features.Releases { return &c.releases }
 // LearnReleases asks until ctx ends. Backups ask too, because the node that an upgrade restarts
 // last is the primary.
 func (c *Cluster) LearnReleases(ctx context.Context) {
+	c.releases.SetProbe(func(id string) bool {
+		m, known := c.Members().ByID(id)
+		ctx, cancel := context.WithTimeout(ctx, voteProbeTimeout)
+		defer cancel()
+		return known && c.learnRelease(ctx, m)
+	})
 	retry.Every(ctx, releaseInterval, func(ctx context.Context) {
-		if c.cfg.Ledger() == nil || c.cfg.Recovery.Unproven() {
+		if c.cfg.Ledger() == nil {
 			return
 		}
 		for _, m := range c.Members().Members {
-			// The dial of a node that does not run would hold up the others.
-			if m.Row.Status == tables.NodeRetired || c.releases.Support(&m.Row).Version != "" ||
-				!c.IsRunning(m.ID) {
-				continue
-			}
-			if release := c.askRelease(ctx, &m); release != "" {
-				c.releases.Learn(&m.Row, release)
+			if c.releases.Support(&m.Row).Version == "" {
+				c.learnRelease(ctx, &m)
 			}
 		}
 	})
+}
+
+// learnRelease asks only a node that runs, since the dial of another would hold up the caller.
+func (c *Cluster) learnRelease(ctx context.Context, m *membership.Member) (asked bool) {
+	if c.cfg.Recovery.Unproven() || m.Row.Status == tables.NodeRetired || !c.IsRunning(m.ID) {
+		return false
+	}
+	if release := c.askRelease(ctx, m); release != "" {
+		c.releases.Learn(&m.Row, release)
+	}
+	return true
 }
 
 // askRelease returns "" if the node does not tell.

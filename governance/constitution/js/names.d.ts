@@ -18,13 +18,16 @@ interface ConstitutionHost {
     | "public:ccf.gov.nodes.vacant_seats"
     | "public:ccf.gov.service.authority_overlap"
     | "public:ccf.gov.service.certificate_authority"
+    | "public:ccf.gov.service.config"
     | "public:ccf.gov.service.recovery_approval",
     {
+      get(key: ArrayBuffer): ArrayBuffer | undefined;
       has(key: ArrayBuffer): boolean;
       set(key: ArrayBuffer, value: ArrayBuffer): void;
       delete(key: ArrayBuffer): void;
     }
   >;
+  bufToJsonCompatible(bytes: ArrayBuffer): unknown;
   jsonCompatibleToBuf(value: unknown): ArrayBuffer;
   strToBuf(text: string): ArrayBuffer;
   crypto: { isValidX509CertBundle(pem: string): boolean };

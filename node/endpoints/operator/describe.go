@@ -133,6 +133,7 @@ var (
 		"recent_cose_proposals_window_size?":         count, "reconfiguration_type?": text,
 		"recovery_threshold?":  count,
 		"unattended_recovery?": flag, "verifiable_shares?": flag,
+		"erasure?": object(schemaMembers{"accepted_loss?": text, "grace_seconds": count}),
 	})
 	cosignedSchema = object(schemaMembers{
 		"mldsa?": base64Text, "nodes": list(hash),

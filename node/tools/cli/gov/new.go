@@ -132,6 +132,7 @@ var placeholders = map[action.Kind]string{
 	action.Time: "DAY", action.List: "TEXT,…", action.HexList: "HEX,…", action.Data: "NAME=VALUE",
 	action.Numbers: "NAME=NUMBER,…", action.Certificate: "FILE", action.Identity: "FILE",
 	action.Key: "FILE", action.Script: "FILE", action.KeySet: "FILE", action.Application: "DIR",
+	action.Period: "PERIOD",
 }
 
 // String implements pflag.Value.
