@@ -55,7 +55,7 @@ const (
 )
 
 // NodesNeedingRetired returns the nodes that may still need the retired ones, for the ledger or for
-// a model.
+// a model or the keyring.
 func (h *LedgerCoverage) NodesNeedingRetired(ctx context.Context, trusted []string) []string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -114,7 +114,7 @@ func (h *LedgerCoverage) logChange(r reportSummary) {
 	level, text := slog.LevelWarn, ""
 	switch {
 	case len(r.fetching) > 0 || !r.whole && len(r.copying) > 0:
-		level, text = slog.LevelInfo, "nodes that were removed have to stay for now: others still copy the ledger from before their snapshots, and no other node has all of it, or they fetch models"
+		level, text = slog.LevelInfo, "nodes that were removed have to stay for now: others still copy the ledger from before their snapshots, and no other node has all of it, or they fetch models or the keyring"
 	case r.whole:
 	case len(r.silent) > 0:
 		text = "nodes that were removed have to stay: no node says that it has the whole ledger, and some do not answer"
