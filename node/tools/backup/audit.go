@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -76,8 +77,9 @@ func auditFile(file string, o audit.Options, atLeast ledger.Seqno) (*auditedChun
 	return s, at, nil
 }
 
-// observeEntry notes what an entry proves about snapshots and earlier services.
+// observeEntry notes what an entry proves about snapshots, the keyring and earlier services.
 func (s *auditedChunk) observeEntry(e *ledger.Entry) {
+	s.keyringRecord = cmp.Or(findKeyringRecord(e), s.keyringRecord)
 	if row, ok := e.Public.Writes.Single(snapshot.EvidenceTable); ok {
 		if found, err := snapshot.ParseEvidence(row); err == nil {
 			s.evidence = append(s.evidence, snapshot.ExpectedEvidence{Evidence: found, At: e.Seqno})

@@ -1,5 +1,6 @@
 // Package backup copies the committed data of a service to a target while the service runs:
-// chunks of the ledger, snapshots and models. It verifies each file before it stores it.
+// chunks of the ledger, snapshots, models and the keyring. It verifies each file before it stores
+// it.
 //
 // A backup is a directory or a bucket that looks like a node's folders:
 //
@@ -7,6 +8,7 @@
 //	ledger.tail                      what the service signed after the last chunk
 //	snapshots/snapshot_8_9.committed …
 //	models/37e7…-9a01….sealed …
+//	keyring/keyring_5c1f… …          the only files that a run removes, once they have expired
 //	service_cert.pem                 of the service that signed last
 //	backup.json                      how far it reaches, and what the next run must know
 //	damage.json                      what the last verification found, if any found damage
@@ -53,6 +55,7 @@ const (
 	ledgerFolder   = "ledger"
 	snapshotFolder = "snapshots"
 	modelFolder    = "models"
+	keyringDir     = "keyring"
 	manifestName   = "backup.json"
 	tailName       = "ledger.tail"
 	certName       = "service_cert.pem"
@@ -80,6 +83,7 @@ type Object struct {
 
 // Source provides chunks and snapshots. It is not trusted.
 type Source interface {
+	KeyringSource
 	// Chunk returns the committed chunk that has a seqno, or ErrNotFound.
 	Chunk(ctx context.Context, seqno ledger.Seqno) (Object, error)
 	// Snapshots returns the committed snapshots, newest first.
@@ -113,6 +117,8 @@ type Store interface {
 	Overwrite(ctx context.Context, name, file string) error
 	// Replace stores a small object, and may overwrite an existing one.
 	Replace(ctx context.Context, name string, content []byte) error
+	// Remove removes an object with all its versions, durably. One that is missing is no error.
+	Remove(ctx context.Context, name string) error
 	// Open reads an object, or returns ErrNotFound.
 	Open(ctx context.Context, name string) (io.ReadCloser, error)
 	// List returns the objects of a folder, without the folder in their names, in any order.
@@ -158,7 +164,9 @@ type Result struct {
 	Newest snapshot.Name
 	Missed string
 	Lag    Lag
-	// Warnings tell of a tail that the run could not continue.
+	// Keyring is nil if the ledger needs none, or the run has failed before it.
+	Keyring *KeyringUpdate
+	// Warnings tell of a tail that the run could not continue, and of the keyring.
 	Warnings []string
 }
 
@@ -174,7 +182,10 @@ func (j *Job) Run(ctx context.Context) (*Result, error) {
 	}
 	r := &jobRun{
 		Job: &resolved, verified: m.Point, services: m.Services, models: m.Models,
-		chunkBytes: m.ChunkBytes, snapshots: m.snapshotState, mark: m.Tail,
+		chunkBytes: m.ChunkBytes, snapshots: m.snapshotState, mark: m.Tail, keyringMark: m.Keyring,
+	}
+	if m.Point == nil {
+		r.keyringMark = new(keyringMark)
 	}
 	if err := r.copyLedger(ctx); err != nil {
 		return &r.result, err
@@ -197,8 +208,9 @@ func (j *Job) Run(ctx context.Context) (*Result, error) {
 	if err != nil {
 		return &r.result, err
 	}
+	err = r.copyKeyring(ctx)
 	if r.verified != nil { // a snapshot ends a chunk
-		err = errors.Join(cmp.Or(damageError(r.damage), r.checkChunksPresent(ctx)),
+		err = errors.Join(err, cmp.Or(damageError(r.damage), r.checkChunksPresent(ctx)),
 			r.copySnapshots(ctx))
 	}
 	err = errors.Join(err, r.copyModels(ctx))
@@ -218,13 +230,14 @@ type jobRun struct {
 	isUnsaved    bool         // backup.json lacks a chunk or the mark
 	unsavedBytes int64
 	// services wrote the ledger, one after the other.
-	services   []string
-	models     []string      // as in the manifest
-	chunkBytes int64         // likewise
-	snapshots  snapshotState // likewise
-	damage     []Damage      // that a verification found
-	target     ledger.Seqno
-	result     Result
+	services    []string
+	models      []string      // as in the manifest
+	chunkBytes  int64         // likewise
+	snapshots   snapshotState // likewise
+	keyringMark *keyringMark  // likewise
+	damage      []Damage      // that a verification found
+	target      ledger.Seqno
+	result      Result
 }
 
 // copyLedger copies the new chunks, and then the tail.
@@ -312,6 +325,9 @@ func (r *jobRun) copyChunk(ctx context.Context, o Object, next ledger.Seqno) err
 	}
 	r.verified, r.services = at, appendService(r.services, audited.service)
 	r.snapshots.addEvidence(audited.evidence)
+	if audited.keyringRecord.ID != "" {
+		r.keyringMark = &keyringMark{audited.keyringRecord}
+	}
 	r.result.Chunks++
 	r.result.Bytes += size
 	r.unsavedBytes, r.isUnsaved = r.unsavedBytes+size, true
@@ -372,7 +388,7 @@ func (r *jobRun) saveManifest(ctx context.Context) error {
 	}
 	m := backupManifest{
 		Point: r.verified, Services: r.services, Models: r.models, ChunkBytes: r.chunkBytes,
-		snapshotState: r.snapshots,
+		snapshotState: r.snapshots, Keyring: r.keyringMark,
 	}
 	if r.mark.lastID().Seqno > r.verified.Last.Seqno {
 		m.Tail = r.mark

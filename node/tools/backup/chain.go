@@ -10,6 +10,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
+	"concordat/ledger/keyring"
 	"concordat/ledger/keys"
 	"concordat/ledger/snapshot"
 )
@@ -29,6 +30,8 @@ type auditedChunk struct {
 	// predecessors are the ids of the keys of earlier services that it names.
 	predecessors []string
 	evidence     []snapshot.ExpectedEvidence
+	// keyringRecord is the last one that it writes, zero for none.
+	keyringRecord keyring.Record
 	// atLeast is the transaction that it has in the place of Check.AtLeast.
 	atLeast ledger.TxID
 	// signedAt is the time of the last signature of a tail, zero if it does not say.

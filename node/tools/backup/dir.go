@@ -110,6 +110,23 @@ func (d Dir) Replace(_ context.Context, name string, content []byte) error {
 	return d.writeAtomically(name, bytes.NewReader(content))
 }
 
+// Remove implements Store. It first makes the other names in the folder durable, since a process
+// may have crashed just after it wrote the file that takes this one's place.
+func (d Dir) Remove(_ context.Context, name string) error {
+	file := d.objectPath(name)
+	err := atomicfile.SyncDir(filepath.Dir(file))
+	if err == nil {
+		err = os.Remove(file)
+	}
+	if err == nil {
+		err = atomicfile.SyncDir(filepath.Dir(file))
+	}
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
 // Open implements Store.
 func (d Dir) Open(_ context.Context, name string) (io.ReadCloser, error) {
 	f, err := os.Open(d.objectPath(name))

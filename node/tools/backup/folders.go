@@ -22,6 +22,7 @@ type Folders struct {
 	chunks    []chunkLocation // committed ones, by first seqno
 	// ModelDirs have the sealed files of models. They need not exist.
 	ModelDirs []string
+	KeyringDirs
 	// NodeSignatures is as in Job, for VerifyNewestChunk.
 	NodeSignatures bool
 }

@@ -38,6 +38,8 @@ type backupManifest struct {
 	snapshotState
 	// Tail is where the tail ended. Earlier releases ignore it, and their runs drop it.
 	Tail tailMark `json:"tail,omitzero"`
+	// Keyring is nil after a run of an earlier release, which does not look for the record.
+	Keyring *keyringMark `json:"keyring,omitempty"`
 	// Checksum finds accidents, not forgeries. Earlier releases write none.
 	Checksum string `json:"checksum,omitempty"`
 }
@@ -171,6 +173,7 @@ func (j *Job) loadOrRebuildManifest(ctx context.Context) (*backupManifest, error
 // deriveManifest returns the manifest of a backup whose whole ledger was audited.
 func (c *checkRun) deriveManifest() *backupManifest {
 	m := &backupManifest{Point: c.chained, Models: c.verdict.Models}
+	m.Keyring = &keyringMark{c.keyringRecordAt(c.chunksEnd())}
 	for _, s := range c.chunks {
 		m.Services = appendService(m.Services, s.service)
 		if !s.Committed {

@@ -25,9 +25,10 @@ const (
 )
 
 // Restore writes all of a backup that verifies into a folder of this machine. Its folders ledger,
-// snapshots and models are like a node's, and serve to recover the service. Its service_cert.pem is
-// the previous identity that a recovery asks for: it comes last, and only if one can begin. For a
-// damaged backup Restore returns both a verdict and its error. It never writes to the backup.
+// snapshots, models and keyring are like a node's, and serve to recover the service. Its
+// service_cert.pem is the previous identity that a recovery asks for: it comes last, and only if
+// one can begin. For a damaged backup Restore returns both a verdict and its error. It never writes
+// to the backup.
 func (c *Check) Restore(ctx context.Context, to string) (*Verdict, error) {
 	if err := checkRestoreTarget(ctx, c.From, to); err != nil {
 		return nil, err
@@ -47,6 +48,9 @@ func (c *Check) Restore(ctx context.Context, to string) (*Verdict, error) {
 	}
 	if err == nil {
 		err = run.checkAtLeast()
+	}
+	if err == nil {
+		err = run.restoreKeyring(ctx, d.Dir)
 	}
 	if err == nil {
 		err = d.writeSummary(ctx, &run.verdict)

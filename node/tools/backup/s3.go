@@ -4,6 +4,7 @@
 package backup
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -286,8 +287,40 @@ func (s *Bucket) hashObject(ctx context.Context, name string) (string, error) {
 // Replace implements backup.Store.
 func (s *Bucket) Replace(ctx context.Context, name string, content []byte) error {
 	sum := sha256.Sum256(content)
-	return s.putObject(ctx, name, strings.NewReader(string(content)), int64(len(content)),
+	return s.putObject(ctx, name, bytes.NewReader(content), int64(len(content)),
 		hex.EncodeToString(sum[:]))
+}
+
+// Remove implements backup.Store. In a bucket with versions, a plain deletion would only hide the
+// object, and would succeed under an object lock. So Remove deletes each version, and the current
+// one last: the object stays listed while any is left.
+func (s *Bucket) Remove(ctx context.Context, name string) error {
+	key := s.prefix + name
+	current, err := s.client.StatObject(ctx, s.bucket, key, minio.StatObjectOptions{})
+	if errors.Is(s.wrapError(name, err), ErrNotFound) {
+		return nil
+	}
+	var versions []string
+	if err == nil && current.VersionID != "" {
+		versions, err = s.listOtherVersions(ctx, key, current.VersionID)
+	}
+	versions = append(versions, current.VersionID)
+	for i := 0; i < len(versions) && err == nil; i++ {
+		err = s.client.RemoveObject(ctx, s.bucket, key,
+			minio.RemoveObjectOptions{VersionID: versions[i]})
+	}
+	return s.wrapError(name, err)
+}
+
+func (s *Bucket) listOtherVersions(ctx context.Context, key, current string) (ids []string,
+	err error) {
+	options := minio.ListObjectsOptions{Prefix: key, WithVersions: true}
+	for o := range s.client.ListObjects(ctx, s.bucket, options) {
+		if err = cmp.Or(err, o.Err); o.Key == key && o.VersionID != current {
+			ids = append(ids, o.VersionID)
+		}
+	}
+	return ids, err
 }
 
 // Open implements backup.Store.

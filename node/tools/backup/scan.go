@@ -61,7 +61,7 @@ func (c *Check) scan(ctx context.Context, keepFile func(name, file string) error
 	}
 	for _, step := range []func(context.Context) error{
 		run.loadMetadata, run.verifyChunks, run.verifyWaiting, run.verifySnapshots,
-		run.verifyModels,
+		run.verifyModels, run.checkKeyringMark,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, err

@@ -1,12 +1,15 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 
 	"concordat/ledger"
 	"concordat/ledger/audit"
+	"concordat/ledger/keyring"
 )
 
 // Check reads a backup back. It audits all of it, from the first entry on.
@@ -36,6 +39,10 @@ type Verdict struct {
 	Entries   uint64
 	Snapshots []string // those proven by the ledger, oldest first
 	Models    []string // the names of their sealed files
+	// Keyrings are the files of the keyring that a recovery can use, oldest first. ExpiredKeyrings
+	// should have been removed. LacksKeyring: the ledger needs such a file, and there is none.
+	Keyrings, ExpiredKeyrings []keyring.Name
+	LacksKeyring              bool
 	// Unproven are snapshots with a good receipt, whose evidence is in a lost chunk.
 	Unproven []string
 	// End is the last seqno that the backup should have. Recoverable is the last transaction that a
@@ -57,6 +64,8 @@ func (v *Verdict) Outcome() string {
 	case kept.Seqno < v.End:
 		return fmt.Sprintf("A recovery keeps the state at %s, and LOSES the transactions %d to %d",
 			kept, kept.Seqno+1, v.End)
+	case v.LacksKeyring:
+		return fmt.Sprintf("A recovery keeps the state up to %s, but LOSES all sealed values", kept)
 	}
 	return fmt.Sprintf("A recovery keeps the whole state, up to %s", v.Recoverable)
 }
@@ -77,6 +86,9 @@ func (c *Check) Verify(ctx context.Context) (*Verdict, error) {
 		return nil, err
 	}
 	v := &run.verdict
+	if err := c.verifyKeyring(ctx, c.From, run.keyringRecord(), v); err != nil {
+		return nil, err
+	}
 	if err := saveDamage(ctx, c.From, v.Damage); err != nil {
 		v.Warnings = append(v.Warnings, fmt.Sprintf(
 			"backup run and backup serve do not learn this result: let this command write %s: %v",
@@ -90,9 +102,16 @@ func (c *Check) Verify(ctx context.Context) (*Verdict, error) {
 
 // VerifyLedger audits a folder of ledger files that has no backup.json, and whose last file may
 // still grow. The verdict has the last signature, and the root that it signed. From is not used.
+// The damage in the verdict is that of the keyring beside the folder.
 func (c *Check) VerifyLedger(dir string) (*Verdict, error) {
+	var record keyring.Record
 	r, err := audit.Verify([]string{dir}, audit.Options{
 		ServiceCert: c.ServiceCert, NodeSignatures: c.NodeSignatures, AtLeast: c.AtLeast,
+		Seen: func(seen audit.Seen) {
+			if seen.Entry != nil {
+				record = cmp.Or(findKeyringRecord(seen.Entry), record)
+			}
+		},
 	})
 	switch {
 	case err != nil:
@@ -108,5 +127,5 @@ func (c *Check) VerifyLedger(dir string) (*Verdict, error) {
 			v.Bytes += info.Size()
 		}
 	}
-	return v, nil
+	return v, c.verifyKeyring(context.Background(), Dir(filepath.Dir(dir)), record, v)
 }

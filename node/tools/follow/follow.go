@@ -15,6 +15,7 @@
 // The folder:
 //
 //	ledger/            the files of the ledger, as on a node
+//	keyring/           the Watcher's: files of the keyring, if the service has one
 //	service_cert.pem   of the service that signed last
 //	follow/            with a MAC: the state to resume from, the index, the cursors of consumers
 //	memory/            the Watcher's: the newest root, checkpoints, losses, proofs of forks, the status

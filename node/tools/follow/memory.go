@@ -27,6 +27,7 @@ const (
 	memoryLosses       = "losses"
 	memoryCheckpoints  = "checkpoints"
 	memoryAcknowledged = "acknowledged.json"
+	memoryKeyrings     = "declared-keyrings.json"
 	memoryRecovered    = "acknowledged-recovery.json"
 )
 
@@ -148,6 +149,10 @@ func Verify(dir string, c *backup.Check) (*backup.Verdict, error) {
 	v, err := c.VerifyLedger(m.ledger)
 	if errors.Is(err, backup.ErrRefused) {
 		err = fmt.Errorf("%w; if the follower crashed, run it once, which needs no node; otherwise stop it and remove follow/state in its folder, so that it fetches the damaged part again", err)
+	}
+	if err == nil && len(v.Damage) > 0 {
+		d := v.Damage[0]
+		return nil, fmt.Errorf("%w: %q: %s: let the follower run with a node that has the keyring, and remove what others have put into that folder", backup.ErrRefused, d.File, d.Reason)
 	}
 	if err != nil || root == nil {
 		return v, err

@@ -12,6 +12,7 @@ import (
 
 	"concordat/governance/electorate"
 	"concordat/ledger"
+	"concordat/ledger/keyring"
 	"concordat/node/metrics"
 	"concordat/node/tools/follow/alert"
 	"concordat/node/tools/ownnode"
@@ -30,6 +31,8 @@ type Status struct {
 	Peers    []*Peer        `json:"roots"`
 	// SignsWith is SignsWithOwnKey, SignsWithVotingKey, or "" for a follower without a key.
 	SignsWith string `json:"signs_with,omitempty"`
+	// Keyring is the follower's newest file of the keyring, nil for none.
+	Keyring *keyring.Name `json:"keyring,omitempty"`
 	// Recovery says whether the follower approved a recovered service that is not open yet, or why
 	// not.
 	Recovery string `json:"recovery,omitempty"`

@@ -15,6 +15,7 @@ import (
 	"concordat/ledger/witness"
 	"concordat/node/client"
 	"concordat/node/outputs"
+	"concordat/node/tools/backup"
 	"concordat/node/tools/follow/alert"
 	"concordat/node/tools/followerkeys"
 )
@@ -36,6 +37,8 @@ type WatchOptions struct {
 	AuthorityFile string
 	// NodeAuthorityFile is the same for the organisation's node.
 	NodeAuthorityFile string
+	// CopiesKeyring is for a follower that runs again and again, and so removes what has expired.
+	CopiesKeyring bool
 	// Exchanges are folders and addresses at which other followers have their roots.
 	Exchanges []string
 	// Interval is the time between two roots, and between two exchanges.
@@ -47,8 +50,8 @@ type WatchOptions struct {
 }
 
 // Watcher remembers how far a follower has come, approves recoveries, compares roots with other
-// followers, checks in, and raises alerts. Each has a goroutine, so that a vault or a shared
-// folder that hangs stops neither the follower nor the alerts.
+// followers, checks in, copies the keyring, and raises alerts. Each has a goroutine, so that a
+// vault or a shared folder that hangs stops neither the follower nor the alerts.
 type Watcher struct {
 	follower *Follower // from Run on
 	opts     WatchOptions
@@ -63,6 +66,7 @@ type Watcher struct {
 	rootAlerts   atomic.Pointer[[]alert.Alert]  // written by rootWriter
 	lastApproval atomic.Pointer[approvalResult] // written by approver
 	lastExchange atomic.Pointer[exchangeResult] // written by rootExchange
+	lastKeyring  atomic.Pointer[keyringResult]  // written by keyringKeeper
 	status       atomic.Pointer[Status]         // written by statusReporter
 	ownKey       atomic.Pointer[signer]         // as last read from KeyFile
 }
@@ -81,6 +85,7 @@ func NewWatcher(dir string, o WatchOptions) (*Watcher, error) {
 	w.rootAlerts.Store(new([]alert.Alert))
 	w.lastApproval.Store(new(approvalResult))
 	w.lastExchange.Store(new(exchangeResult))
+	w.lastKeyring.Store(new(keyringResult))
 	w.reporter.restoreAlerts()
 	return w, nil
 }
@@ -123,6 +128,12 @@ func (w *Watcher) Run(ctx context.Context, f *Follower) error {
 			sender.checkIn(running, true)
 		})
 	})
+	keeper := keyringKeeper{Watcher: w, files: backup.KeyringCopy{Store: backup.Dir(f.opts.Dir)}}
+	loops.Go(func() {
+		retry.Every(running, minKeyringInterval, func(context.Context) {
+			keeper.keepKeyring(running, false)
+		})
+	})
 	for !w.follower.view.Load().ended {
 		if retry.Sleep(ctx, reportInterval/10) != nil {
 			break
@@ -130,6 +141,7 @@ func (w *Watcher) Run(ctx context.Context, f *Follower) error {
 	}
 	stop()
 	loops.Wait()
+	keeper.keepKeyring(ctx, true)
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
 	for _, step := range steps {

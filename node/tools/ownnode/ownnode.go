@@ -47,6 +47,24 @@ func indexOf(list []Interface, published string) int {
 
 // InFolder returns the interfaces of the node in an organisation's folder, none if it has no node.
 func InFolder(dir string) []Interface {
+	if c := readConfig(dir); c != nil {
+		return InConfig(c)
+	}
+	return nil
+}
+
+// KeyringDirs returns the keyring's folder of the node in an organisation's folder, if it has one.
+func KeyringDirs(dir string) []string {
+	c := readConfig(dir)
+	if dir == "" || c == nil {
+		return nil
+	}
+	folder := cmp.Or(c.Keyring.Directory, config.KeyringBeside(c.Ledger.Directory))
+	return []string{config.Folder(dir).Path(folder)}
+}
+
+// readConfig returns nil if the folder has no valid configuration of a node.
+func readConfig(dir string) *config.Node {
 	text, err := textfile.ReadBounded(filepath.Join(dir, ConfigFile), textfile.MaxTextSize)
 	if err != nil {
 		return nil
@@ -55,7 +73,7 @@ func InFolder(dir string) []Interface {
 	if err != nil {
 		return nil // the node reports that
 	}
-	return InConfig(c)
+	return c
 }
 
 // InConfig returns the interfaces of a configuration.

@@ -15,6 +15,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
+	"concordat/ledger/keyring"
 	"concordat/node/client"
 	"concordat/node/config"
 	"concordat/node/tools/backup"
@@ -43,10 +44,10 @@ const targetHelp = "A backup's location is a directory, or s3://BUCKET/PREFIX wi
 	"or --s3-profile, or else from the environment (AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN)."
 
 type runFlags struct {
-	ledger, snapshots, models []string
-	url, cert                 string
-	target                    targetFlags
-	limits                    lagLimits
+	ledger, snapshots, models, keyring []string
+	url, cert                          string
+	target                             targetFlags
+	limits                             lagLimits
 }
 
 func (a app) runCmd() *cobra.Command {
@@ -58,7 +59,8 @@ func (a app) runCmd() *cobra.Command {
 			"--snapshots) or over HTTP from a node's interface with the operator features LedgerChunkRead and SnapshotRead (--url). The\n" +
 			"node may be running. Files that the service did not write are not copied, and the exit code is 4. Earlier copies stay. After\n" +
 			"an interruption, run the command again to continue. A model's file is encrypted, and is checked only against the digest in\n" +
-			"its name.\n\n" +
+			"its name. If members voted set_erasure, a run also copies the keyring, removes its expired files, and reports the others\n" +
+			"to the nodes of --url.\n\n" +
 			"The last lines say what the backup lacks. The exit code is 5 if the run could not copy the present, or cannot tell, as\n" +
 			"when the node knows no primary. With --max-missing or --max-age, it is 5 if the backup lacks more than they allow. The\n" +
 			"very last line names the newest snapshot, or says how to get one. While backup verify knows of damage, the exit code is 4.\n\n" + targetHelp,
@@ -78,6 +80,8 @@ func (a app) runCmd() *cobra.Command {
 		"snapshot directory of the node; may be repeated")
 	c.Flags().StringArrayVar(&f.models, "models", nil,
 		"directory of the node's models; may be repeated (default: models beside the first --ledger)")
+	c.Flags().StringArrayVar(&f.keyring, "keyring", nil,
+		"directory of the node's keyring; may be repeated (default: keyring beside the first --ledger)")
 	c.Flags().StringVar(&f.url, "url", a.Env("CONCORDAT_URL"),
 		"address of a node to copy from, or of several, separated by commas; CONCORDAT_URL is the default if set")
 	f.target.addFlags(c, a.Env, &f.cert)
@@ -104,8 +108,14 @@ func (a app) runBackup(c *cobra.Command, f *runFlags, target string) error {
 		return err
 	}
 	defer os.RemoveAll(staging)
+	j := &backup.Job{
+		To: to, Staging: staging, ServiceCert: cert, NodeSignatures: f.target.nodeSignatures,
+		OnProgress: a.progressPrinter("copied"),
+	}
+	backupID := f.target.backupID(c, target)
 	from, closeSource, err := a.openSource(ctx, f, cert, staging)
 	if err != nil {
+		err = a.finishKeyring(ctx, j, nil, err, f.url, backupID)
 		return cmdutil.WithCopyExitCode(err)
 	}
 	defer closeSource()
@@ -114,12 +124,9 @@ func (a app) runBackup(c *cobra.Command, f *runFlags, target string) error {
 	}
 	ctx, stop := cmdutil.CancelOnSignal(ctx)
 	defer stop()
-	j := &backup.Job{
-		From: from, To: to, Staging: staging, ServiceCert: cert,
-		NodeSignatures: f.target.nodeSignatures,
-		OnProgress:     a.progressPrinter("copied"),
-	}
+	j.From = from
 	r, err := j.Run(ctx)
+	err = a.finishKeyring(ctx, j, r, err, f.url, backupID)
 	if r != nil {
 		a.Warn(r.Warnings...)
 	}
@@ -134,6 +141,7 @@ func (a app) runBackup(c *cobra.Command, f *runFlags, target string) error {
 	out := &runReport{
 		target, r.Last.String(), r.Root.Hex(), r.ChunksEnd, r.Chunks, r.Bytes, r.Snapshot,
 		r.Waiting, r.Models, r.Newest.Seqno, snapshotWarning(r), newLagView(&r.Lag),
+		newKeyringView(r.Keyring),
 	}
 	err = a.Print(out, func(w io.Writer) {
 		out.writeText(w)
@@ -154,6 +162,9 @@ func (a app) openSource(ctx context.Context, f *runFlags, cert []byte,
 		folders.NodeSignatures, folders.ModelDirs = f.target.nodeSignatures, f.models
 		if len(f.models) == 0 {
 			folders.ModelDirs = []string{config.ModelsBeside(f.ledger[0])}
+		}
+		if folders.KeyringDirs = f.keyring; len(f.keyring) == 0 {
+			folders.KeyringDirs = []string{config.KeyringBeside(f.ledger[0])}
 		}
 		return folders, func() {}, folders.VerifyNewestChunk(staging, cert)
 	}
@@ -208,6 +219,7 @@ type runReport struct {
 	Newest    ledger.Seqno `json:"newest_snapshot"` // 0: none
 	Warning   string       `json:"snapshot_warning,omitempty"`
 	lagView
+	keyringView
 }
 
 func (r *runReport) writeText(w io.Writer) {
@@ -219,6 +231,7 @@ func (r *runReport) writeText(w io.Writer) {
 	for _, name := range r.Models {
 		fmt.Fprintf(w, "  copied the model %.64s\n", name)
 	}
+	r.writeKeyrings(w)
 	if r.Waiting != "" {
 		fmt.Fprintf(w, "  %s is not copied yet: the backup ends before its evidence\n", r.Waiting)
 	}
@@ -296,15 +309,15 @@ func (a app) restoreCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "restore PLACE DIR",
 		Short: "Restore a backup, to recover the service from it",
-		Long: "Writes DIR/ledger, DIR/snapshots, DIR/models and DIR/service_cert.pem, each file after it was audited. service_cert.pem is written\n" +
-			"last: if it exists, a recovery can begin. After an interruption, run the same command again.\n\n" +
+		Long: "Writes DIR/ledger, DIR/snapshots, DIR/models, DIR/keyring and DIR/service_cert.pem, each file after it was audited.\n" +
+			"service_cert.pem is written last: if it exists, a recovery can begin. After an interruption, run the same command again.\n\n" +
 			"Of a damaged backup it restores all that verifies, and the exit code is 4. The output and DIR/missing.txt then say what\n" +
 			"is missing, and what a recovery keeps.\n\n" + targetHelp,
 		Example: "  concordat backup restore /mnt/backup restored --service-cert service_cert.pem",
 		Args:    cmdutil.ExactArgs(2, "the location of the backup and a folder"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if follow.IsFollowerDir(args[0]) {
-				return cmdutil.Usagef("%s is a follower's folder, which needs no restoring: check it with backup verify, and copy its ledger and service_cert.pem", args[0])
+				return cmdutil.Usagef("%s is a follower's folder, which needs no restoring: check it with backup verify, and copy its ledger and service_cert.pem, and its keyring if it has one", args[0])
 			}
 			return a.runVerification(c.Context(), &f, args[0],
 				func(ctx context.Context, k *backup.Check) (*verifyReport, error) {
@@ -368,6 +381,8 @@ type verifyReport struct {
 	Recoverable string          `json:"recoverable_to,omitempty"`
 	Damage      []backup.Damage `json:"damage,omitempty"`
 	Repaired    []string        `json:"repaired,omitempty"`
+	Keyrings    []keyring.Name  `json:"keyrings,omitempty"`
+	Expired     []keyring.Name  `json:"keyrings_expired,omitempty"`
 
 	verdict *backup.Verdict
 }
@@ -379,7 +394,7 @@ func newVerifyReport(target, folder string, v *backup.Verdict) *verifyReport {
 	return &verifyReport{
 		target, len(v.Damage) == 0, folder, v.Last.String(), v.Root.Hex(), v.Chunks, v.Bytes,
 		v.Entries, append([]string{}, v.Snapshots...), v.Models, v.Unproven,
-		cmdutil.FormatTxID(v.Recoverable), v.Damage, v.Repaired, v,
+		cmdutil.FormatTxID(v.Recoverable), v.Damage, v.Repaired, v.Keyrings, v.ExpiredKeyrings, v,
 	}
 }
 
@@ -395,6 +410,7 @@ func (c *verifyReport) writeText(w io.Writer) {
 	for _, name := range c.Models {
 		fmt.Fprintf(w, "  model %.64s\n", name)
 	}
+	c.writeKeyrings(w)
 	if c.Folder != "" && c.Recoverable != "" {
 		fmt.Fprintf(w,
 			"restored to %s: recover from it with ledger.directory and snapshots.directory there, and its service_cert.pem as the previous identity\n", c.Folder)

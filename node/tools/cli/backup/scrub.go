@@ -116,5 +116,6 @@ func openRepairSource(place string, cert []byte) (from backup.Source, closeSourc
 		return nil, nil, err
 	}
 	folders.ModelDirs = []string{dir, config.ModelsBeside(dir)}
+	folders.KeyringDirs = []string{dir, config.KeyringBeside(dir)}
 	return folders, func() {}, nil
 }

@@ -61,7 +61,7 @@ func (f *watchFlags) findKeys(c *cobra.Command, dir string) error {
 func (a app) loadWatchOptions(f *watchFlags,
 	files credential.Reader) (o follow.WatchOptions, err error) {
 	o = f.WatchOptions
-	o.Registry = a.FollowerRegistry()
+	o.Registry, o.CopiesKeyring = a.FollowerRegistry(), true
 	for _, location := range o.Exchanges {
 		u, err := url.Parse(location)
 		if strings.Contains(location, "://") &&
@@ -197,6 +197,9 @@ func writeStatus(w io.Writer, s *follow.Status) {
 		line("it signs with its own key, and needs no voting key")
 	case follow.SignsWithVotingKey:
 		line("it signs with the member's voting key")
+	}
+	if s.Keyring != nil {
+		line("its newest file of the keyring is %s", s.Keyring)
 	}
 	if s.Recorded > 0 {
 		line("your root of %d is recorded on the ledger", s.Recorded)

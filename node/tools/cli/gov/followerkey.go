@@ -67,7 +67,7 @@ func (f *followerKeyFlags) validate(args []string) error {
 }
 
 func (a app) runFollowerKey(ctx context.Context, f *followerKeyFlags, args []string) error {
-	service, m, err := f.connectToName()
+	service, m, err := f.connectToSignOrPrepare()
 	if err != nil {
 		return err
 	}
@@ -89,8 +89,8 @@ func (a app) runFollowerKey(ctx context.Context, f *followerKeyFlags, args []str
 	return a.reportFollowerKey(ctx, f, service, cert, id)
 }
 
-// connectToName returns a member who cannot sign if the request is only prepared.
-func (f *followerKeyFlags) connectToName() (*client.Client, *client.Member, error) {
+// connectToSignOrPrepare returns a member who cannot sign if the request is only prepared.
+func (f *memberFlags) connectToSignOrPrepare() (*client.Client, *client.Member, error) {
 	if f.prepare == "" {
 		return f.connectAsMember()
 	}

@@ -127,7 +127,8 @@ func Command(base *cmdutil.App) *cobra.Command {
 			"Commands that change something return once the service has committed it. Exit code 3 means that it has not yet, or is not ready.",
 		Example: "  concordat gov new set_user --cert carol_cert.pem --vote --member-cert alice_cert.pem --member-key alice_privk.pem\n  concordat gov show",
 	},
-		a.activateCmd(), a.followerKeyCmd(), a.newCmd(), a.draftCmd(), a.proposeCmd(), a.diffCmd(),
+		a.activateCmd(), a.followerKeyCmd(), a.reportKeyringCmd(),
+		a.newCmd(), a.draftCmd(), a.proposeCmd(), a.diffCmd(),
 		a.voteCmd(), a.withdrawCmd(), a.admitCmd(), a.expelCmd(), a.recordCmd(), a.upgradeCmd(),
 		a.rotateCmd(), a.switchKeysCmd(), a.discloseCmd(),
 		a.showCmd(), a.membersCmd(), a.usersCmd(), a.nodesCmd(), a.constitutionCmd())

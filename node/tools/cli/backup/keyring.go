@@ -1,0 +1,126 @@
+// keyring.go tells nodes and people which files of the keyring a backup retains.
+
+package backup
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"concordat/ledger/base/escape"
+	"concordat/ledger/keyring"
+	"concordat/node/client"
+	"concordat/node/tools/backup"
+	"concordat/node/tools/cli/cmdutil"
+)
+
+// keyringReportTimeout bounds the report to one node.
+const keyringReportTimeout = 8 * time.Second
+
+// finishKeyring follows each run, also one that has failed with runErr and has no result. Expired
+// files must go although the source is down, and one that stays must be reported. It returns the
+// error of the whole run.
+func (a app) finishKeyring(ctx context.Context, j *backup.Job, r *backup.Result, runErr error,
+	urls, backupID string) (err error) {
+	var u *backup.KeyringUpdate
+	if r != nil {
+		u = r.Keyring
+	}
+	if u == nil && runErr != nil && ctx.Err() == nil {
+		u, err = j.ExpireKeyring(ctx)
+	}
+	if u != nil && urls != "" {
+		if failed := reportKeyring(ctx, urls, j.ServiceCert, backupID, u); failed != nil {
+			a.Warn("not all nodes know which files of the keyring the backup has: " + failed.Error())
+		}
+	}
+	if err != nil {
+		return errors.Join(runErr, err)
+	}
+	return runErr
+}
+
+// reportKeyring tells each node, since one that an earlier run has used remembers older files.
+func reportKeyring(ctx context.Context, urls string, cert []byte, backupID string,
+	u *backup.KeyringUpdate) (failed error) {
+	report := func(url string) error {
+		ctx, cancel := context.WithTimeout(ctx, keyringReportTimeout)
+		defer cancel()
+		node, err := client.New(client.Options{URL: url, ServiceCert: cert})
+		if err != nil {
+			return err
+		}
+		defer node.Close()
+		status, err := node.LocalKeyring(ctx)
+		if err != nil || status.Current == nil {
+			return err
+		}
+		return node.ReportBackupKeyring(ctx, backupID,
+			keyring.Report{Current: *status.Current, Files: keyring.Listed(u.Retained)})
+	}
+	list, results := strings.Split(urls, ","), make(chan error)
+	for _, url := range list {
+		go func() { results <- report(url) }()
+	}
+	for range list {
+		failed = errors.Join(failed, <-results)
+	}
+	return failed
+}
+
+// backupID returns the name under which nodes remember a backup. It includes the profile's member,
+// since several organisations may use the same path.
+func (p *targetFlags) backupID(c *cobra.Command, target string) string {
+	if strings.HasPrefix(target, "s3://") {
+		place := strings.TrimRight(p.endpoint, "/") + "\n" + strings.TrimRight(target, "/")
+		return fmt.Sprintf("%x", sha256.Sum256([]byte(place)))
+	}
+	var member []byte
+	if profile := cmdutil.ActiveProfile(c); profile != nil && profile.MemberCert != "" {
+		member, _ = cmdutil.CredentialReader(c).ReadCert(profile.MemberCert) // a backup needs none
+	}
+	if absolute, err := filepath.Abs(target); err == nil {
+		target = absolute
+	}
+	return fmt.Sprintf("%x", sha256.Sum256(append(member, target...)))
+}
+
+// keyringView is the keyring in the output of backup run.
+type keyringView struct {
+	Keyring *keyring.Name `json:"keyring,omitempty"`
+	Copied  []string      `json:"keyrings_copied,omitempty"`
+	Removed []string      `json:"keyrings_removed,omitempty"`
+}
+
+func newKeyringView(u *backup.KeyringUpdate) keyringView {
+	if u == nil {
+		return keyringView{}
+	}
+	return keyringView{u.Newest, u.Copied, u.Removed}
+}
+
+func (v keyringView) writeKeyrings(w io.Writer) {
+	for _, name := range v.Copied {
+		fmt.Fprintf(w, "  copied %s\n", name)
+	}
+	for _, name := range v.Removed {
+		fmt.Fprintf(w, "  removed %s\n", escape.Line(name))
+	}
+}
+
+func (c *verifyReport) writeKeyrings(w io.Writer) {
+	for _, name := range c.Keyrings {
+		fmt.Fprintf(w, "  %s is the keyring as of %s\n", name,
+			time.Unix(int64(name.Time), 0).UTC().Format(time.RFC3339))
+	}
+	for _, name := range c.Expired {
+		fmt.Fprintf(w, "  %s has EXPIRED and is still there: run the backup or the follower, which removes it\n", name)
+	}
+}
