@@ -229,7 +229,7 @@ func TestPreviewsSayWhatIsLeftBehind(t *testing.T) {
 		"MemberDemoted NoKeyToSpare RecordChanged")
 	check(w.setData("bob", object{"city": "Rome"}), "RecordChanged", "record of bob")
 	check(w.setData("bob", object{"name": "Carol", "operator_id": w.operatorOf("bob")}),
-		"RecordChanged", "of another one")
+		"RecordChanged", "of another member")
 	check(actionJSON("set_node_replacement",
 		object{"operators": []string{w.operatorOf("alice"), w.operatorOf("carol")}}),
 		"NodesWithoutVote RestartNeedsVote", "bob's node")

@@ -337,9 +337,9 @@ func TestPreviewReportsSecretRenewal(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		proposalJSON(actionJSON("remove_node", map[string]any{"node_id": strings.Repeat("a",
-			64)})): "because node " + strings.Repeat("a", 64) + " knows the present one",
+			64)})): "because node " + strings.Repeat("a", 64) + " knows the present secret",
 		proposalJSON(set(bob.encryptionKey(t))): "because member " + bob.id +
-			" holds a share of the present one",
+			" holds a share of the present secret",
 		proposalJSON(setThreshold(3)): "new ledger secret would follow by itself",
 		proposalJSON(set(bob.encryptionKey(t)), actionJSON("trigger_ledger_rekey",
 			nil)): "",

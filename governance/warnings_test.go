@@ -145,7 +145,7 @@ func TestWarningsWhenFewerCanReadOrDecideMore(t *testing.T) {
 			"/user": {both}, "/both": {both}, "/open": {"no_auth"}, "/new": {"jwt"},
 		}), "", ""},
 		"no_auth": {deploy(map[string][]any{"/user": {"user_cert", "no_auth"}}),
-			"EndpointOpened", "needs authentication today: GET /user."},
+			"EndpointOpened", "need authentication today: GET /user."},
 		"any_cert": {deploy(map[string][]any{"/user": {object{"all_of": []string{"any_cert"}}}}),
 			"EndpointOpened", "GET /user."},
 		"new open endpoints": {deploy(map[string][]any{"/a": {}, "/b\n": {"any_cert"}}),
@@ -211,7 +211,7 @@ func TestARenamedParameterHidesNoWiderEndpoint(t *testing.T) {
 	for policy, want := range map[string]struct{ code, text string }{
 		"member_cert": {},
 		"user_cert":   {preview.EndpointWidened, "GET /keys/{key}/all"},
-		"no_auth":     {preview.EndpointOpened, "needs authentication today"},
+		"no_auth":     {preview.EndpointOpened, "need authentication today"},
 	} {
 		r := w.previewText(proposalJSON(deploy(map[string][]any{"/keys/{key}/all": {policy}})),
 			preview.Nodes{})

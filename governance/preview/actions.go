@@ -142,7 +142,7 @@ func (r *dryRun) checkCodeSpelling() {
 		if plain := action.PlainID(written); plain != written &&
 			strings.Trim(plain, "0123456789abcdef") == "" {
 			r.warnAboutAction(&a, WithoutUse,
-				"would let no node join: nodes show this in lower case and without blanks or colons. Write %s.", diff.TruncateName(plain))
+				"would let no node join: nodes show this digest in lower case and without blanks or colons. Write %s.", diff.TruncateName(plain))
 		}
 	}
 }

@@ -34,13 +34,13 @@ func (r *dryRun) checkAuthority(after *stateSummary) {
 func (r *dryRun) warnOfNewAuthority() {
 	if _, overlaps := r.Tx.WriteSet().Single(tables.AuthorityOverlapTable); overlaps {
 		row, _, _ := tables.RequestedOverlap.Get(r.Tx) // the proposal fails with a bad row
-		r.addEffect("certificateAuthority", "The service would announce a new certificate authority. Clients of either one could connect until %s.", row.Until)
-		r.warn(AuthorityEnds, "At %s, clients and pins that have only the present ca_cert.pem would be cut off; followers update their own. Until then, whoever can open the present key could still pose as the service.", row.Until)
+		r.addEffect("certificateAuthority", "The service would announce a new certificate authority. Clients that trust either the present authority or the new one could connect until %s.", row.Until)
+		r.warn(AuthorityEnds, "At %s, clients and pins that have only the present ca_cert.pem would be cut off; followers update their own copy of that file. Until then, whoever can decrypt the present authority's key could still pose as the service.", row.Until)
 		return
 	}
 	r.warn(AuthorityEnds, "A new certificate authority would replace the present one: clients and followers that trust ca_cert.pem could not connect until they have the new file.")
 	if row, _, _ := tables.Authority.Get(r.Tx); row.Overlap(r.nodes.Now) != nil {
-		r.warn(AuthorityEnds, "The overlap until %s would end at once: clients of the announced authority would be cut off too.", row.Former.Until)
+		r.warn(AuthorityEnds, "The overlap of two authorities, planned until %s, would end at once: clients of the announced authority would be cut off too.", row.Former.Until)
 	}
 }
 

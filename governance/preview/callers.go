@@ -121,7 +121,7 @@ func (c *stateComparison) checkEndpoints() {
 		}
 	}
 	if len(opened) > 0 {
-		c.warn(EndpointOpened, "Anybody could call what needs authentication today: %s.",
+		c.warn(EndpointOpened, "Anybody could call these endpoints, which need authentication today: %s.",
 			formatList(opened))
 	}
 	if len(added) > 0 {

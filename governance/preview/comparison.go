@@ -126,7 +126,7 @@ func (c *stateComparison) warn(code, format string, args ...any) {
 	case alike < maxPerWarningCode:
 		c.warnings = append(c.warnings, Warning{Code: code, Text: fmt.Sprintf(format, args...)})
 	case alike == maxPerWarningCode:
-		c.warnings = append(c.warnings, Warning{Code: code, Text: "There are more of this kind."})
+		c.warnings = append(c.warnings, Warning{Code: code, Text: "There are more warnings of this kind, which are not shown."})
 	}
 }
 

@@ -78,7 +78,7 @@ func (c *stateComparison) checkJobs() {
 			}
 			verb = "may wait"
 		}
-		c.warn(JobsStranded, "Scheduled jobs %s for POST %s, which would take none any more, so they would fail again and again. Keep that endpoint until they have run, or have the app cancel them.",
+		c.warn(JobsStranded, "Scheduled jobs %s for POST %s, which would no longer accept jobs, so they would fail again and again. Keep that endpoint until they have run, or have the app cancel them.",
 			verb, escape.Line(action.Clip(route)))
 	}
 }

@@ -61,7 +61,7 @@ func (r *dryRun) reportNumbers(after *stateSummary) {
 	}
 	if is.IsBehind() && is.Shares > was.Shares {
 		r.warn(ThresholdBehind,
-			"Any %d of %d members, who are no majority, could decrypt the whole ledger, past and future. Once all have joined, `concordat gov new set_recovery_threshold` raises that to %d.",
+			"Any %d of %d members, who are no majority, could decrypt the whole ledger, past and future. Once all new members have joined, `concordat gov new set_recovery_threshold` raises the threshold to %d.",
 			is.Threshold, is.Shares, is.Shares/2+1)
 	}
 }
@@ -71,6 +71,6 @@ func describeInterim(s *stateSummary, n organisation.Numbers) string {
 	if len(s.active) == n.Members {
 		return ""
 	}
-	return fmt.Sprintf(" Until all have joined, %d members would vote, and a recovery would need %d of %d shares.",
+	return fmt.Sprintf(" Until all new members have joined, %d members would vote, and a recovery would need %d of %d shares.",
 		len(s.active), n.Threshold, s.participants)
 }

@@ -62,7 +62,7 @@ func (c *stateComparison) replacesMember(added, other namedIdentity) bool {
 func (c *stateComparison) warnOfNewKeys(added, other namedIdentity) {
 	if tables.ReadFormer(c.tx).AfterRotations(other.id) != added.id {
 		c.warn(KeysReplaced,
-			"Whoever has the new keys would act as %s, and member %s would go. Nothing proves a name: have %[1]s confirm the new card over a second channel.",
+			"Whoever has the new keys would act as %s, and member %s would be removed. Nothing proves a name: have %[1]s confirm the new card over a second channel.",
 			action.FormatName(added.name), action.NameWithID("", other.id))
 	}
 }

@@ -28,7 +28,7 @@ const (
 )
 
 // leaverKnowledge says what the keys that a service ends are still good for.
-const leaverKnowledge = "can still read the public ledger, and keeps its copies. Private data from before its nodes left stays open to enough old shares, and to the secrets that those nodes sealed; on the virtual platform, to their operator."
+const leaverKnowledge = "can still read the public ledger, and keeps its copies. Private data from before the organisation's nodes left can still be decrypted with enough old shares, or with the ledger secrets that those nodes sealed on their disks. On the virtual platform, their operator can read those secrets."
 
 const organisationEffect = "organisation"
 
@@ -94,7 +94,7 @@ func (r *dryRun) checkLeaver(o *organisation.Organisation, after *stateSummary) 
 	case after.hasUnknownOperator() && !r.before.admitsOperator(o.OperatorID) &&
 		(!o.Recorded || o.OperatorID != ""):
 		r.warn(OperatorStays,
-			"No record says which nodes belong to %s. Any that do stay, and get each new ledger secret. Run `concordat gov record`, then `concordat gov expel`.", name)
+			"No record says which nodes belong to %s. Its nodes, if it has any, would stay in the service and get each new ledger secret. Run `concordat gov record`, then `concordat gov expel`.", name)
 	case !o.Recorded:
 	case after.admitsOperator(o.OperatorID) && after.organisations.ByOperator(o.OperatorID) == nil:
 		r.warn(OperatorStays,
@@ -119,7 +119,7 @@ func (r *dryRun) reportLeavingNode(id string, left int) {
 		escape.Plural(left, "node", "nodes"))
 	if left == 1 || left == 2 {
 		r.warn(NoFailureLeft,
-			"Without %s the service stops whenever a node fails or restarts, until it has three again.", node)
+			"Without %s the service stops whenever a node fails or restarts, until it has three nodes again.", node)
 	}
 }
 
@@ -130,12 +130,12 @@ func (r *dryRun) checkNewRecord(o *organisation.Organisation, after *stateSummar
 	case !o.Recorded:
 		if was == nil && r.before.hasRecords() {
 			r.warn(NoRecord,
-				"Member %s would have no record, operator or seat. `concordat gov admit CARD` admits a whole organisation.", r.formatMember(o.MemberID))
+				"Member %s would have no record as an organisation, no operator, and no seat for a node. `concordat gov admit CARD` admits a whole organisation.", r.formatMember(o.MemberID))
 		}
 	case was != nil && was.Recorded && was.Name == o.Name && was.OperatorID == o.OperatorID:
 	case after.organisations.ByName(o.Name) == nil ||
 		o.OperatorID != "" && after.organisations.ByOperator(o.OperatorID) == nil:
-		r.warn(RecordChanged, "Member %s would have the name or the operator of another one.",
+		r.warn(RecordChanged, "Member %s would have the name or the operator of another member.",
 			r.formatMember(o.MemberID))
 	case was != nil:
 		r.addEffect(organisationEffect, "Member %s would be recorded as %s, with %s.",
@@ -164,7 +164,7 @@ func (r *dryRun) checkRuleCoverage(after *stateSummary) {
 			!slices.Contains(r.before.trusted, id)
 		if isNews && !after.ruleNames(operator) {
 			r.warn(RestartNeedsVote,
-				"The replacement rule would not name the operator of %s: each restart of it would need a vote. `concordat gov new set_node_replacement --with` adds one.", after.formatNode(id))
+				"The replacement rule would not name the operator of %s: each restart of that node would need a vote. `concordat gov new set_node_replacement --with` adds an operator to the rule.", after.formatNode(id))
 		}
 	}
 	for _, operator := range after.waiting {

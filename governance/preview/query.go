@@ -16,7 +16,7 @@ func (r *dryRun) checkQueryForm() {
 		row, stays := r.Tx.Map(tables.EndpointsTable).Get([]byte(route))
 		if stays && !bytes.Contains(row, []byte(`"decode_query":`)) {
 			r.warn(QueryChanges,
-				`The app gets request.query decoded today, and would get it as it was sent. If it does not decode that, give its endpoints "decode_query": true.`)
+				`The app gets request.query decoded today, and would get it as it was sent. If the app does not decode the query itself, give its endpoints "decode_query": true.`)
 			return
 		}
 	}

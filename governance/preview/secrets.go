@@ -102,11 +102,11 @@ func (c *stateComparison) checkSealing() {
 	old, now := decodeBoth[tables.ServiceConfig](c, tables.ServiceConfigTable, singleKey)
 	if now.UnattendedRecovery && !old.UnattendedRecovery {
 		c.warn(UnattendedRecovery,
-			"With unattended recovery, operators of nodes that seal could reopen the service without a vote or a recovery share, also from an older copy of the ledger.")
+			"With unattended recovery, operators of nodes that seal the ledger secret on their disks could reopen the service without a vote or a recovery share, also from an older copy of the ledger.")
 	}
 	if len(c.writtenKeys(tables.RecoveryApproval)) > 0 {
 		c.warn(FollowersRecover,
-			"The followers of more than half of the members could reopen the service on nodes that seal, without a vote or a recovery share.")
+			"The followers of more than half of the members could reopen the service on nodes that seal the ledger secret on their disks, without a vote or a recovery share.")
 	}
 	if len(c.writtenKeys(tables.CodeUpgradeTable)) > 0 {
 		c.warn(NodesWithoutVote,

@@ -16,6 +16,6 @@ func (r *dryRun) checkTrial() {
 	}
 	if lacks := (features.Support{Features: trial.Features}).Lacks(r.Tx); len(lacks) > 0 {
 		r.warn(EndsTrial,
-			"The previous program lacks %s. So this would end the trial of the upgrade: the service would drop the old code, and operators could no longer go back to it.", features.Describe(lacks))
+			"The previous program lacks %s. So this proposal would end the trial of the upgrade: the service would drop the old code, and operators could no longer go back to it.", features.Describe(lacks))
 	}
 }

@@ -182,14 +182,14 @@ func (r *dryRun) reportSecretRenewal(after *stateSummary) {
 	}
 	for _, id := range r.before.trusted {
 		if after.nodes[id].Status != tables.NodeTrusted {
-			r.addEffect(name, text, r.before.formatNode(id)+" knows the present one")
+			r.addEffect(name, text, r.before.formatNode(id)+" knows the present secret")
 		}
 	}
 	row, _, _ := tables.Shares.Get(r.Tx) // a row that cannot be read has no holders
 	for _, id := range sortedKeys(row.EncryptedShares) {
 		if r.before.members[id].Status == tables.MemberActive &&
 			(after.members[id].Status != tables.MemberActive || !after.keys[id]) {
-			r.addEffect(name, text, "member "+id+" holds a share of the present one")
+			r.addEffect(name, text, "member "+id+" holds a share of the present secret")
 		}
 	}
 }
@@ -203,7 +203,7 @@ func (r *dryRun) checkRecoveryThreshold(after *stateSummary) {
 		return
 	}
 	if threshold > uint64(len(after.active)) {
-		r.warn(ThresholdAboveMembers, "The recovery threshold would be %d with %s.", threshold,
+		r.warn(ThresholdAboveMembers, "The recovery threshold would be %d with %s: a recovery would need more shares than there are members.", threshold,
 			escape.Plural(len(after.active), "active member", "active members"))
 	}
 	switch held := after.participants; {
@@ -354,12 +354,12 @@ func (r *dryRun) checkNewConstitution(after *stateSummary) error {
 			"Under the new constitution nothing may be accepted any more: with a yes of every active member, %s", o.Failure)
 	case o.State != tables.Accepted:
 		r.warn(ConstitutionRejects,
-			"Under the new constitution this very proposal would be %s with a yes of every active member: it may never accept anything again.", o.State)
+			"Under the new constitution this very proposal would be %s with a yes of every active member: the service may never accept a proposal again.", o.State)
 	default:
 		refusal, err := r.TryHarmlessProposal(r.ctx)
 		if refusal != "" {
 			r.warn(ConstitutionRejects,
-				"Under the new constitution a harmless proposal fails with a yes of every active member, and it may never carry out anything again: %s", refusal)
+				"Under the new constitution a harmless proposal fails with a yes of every active member, and the service may never carry out a proposal again: %s", refusal)
 		}
 		return err
 	}

@@ -301,7 +301,7 @@ func (v *View) reasonToStopJoining() string {
 func (v *View) decideRunning() Decision {
 	own := &v.Self
 	if own.Removed {
-		return decide(Stay, "members removed it: stop it, once no other node needs its ledger")
+		return decide(Stay, "members removed it from the service: the operator of this node can stop it, once no other node needs its ledger")
 	}
 	if why := v.reasonToGiveUp(); why != "" {
 		return decide(GiveUp, "%s", why)

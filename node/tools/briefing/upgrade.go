@@ -147,7 +147,7 @@ func (u *Upgrade) describe(programs []program, own, title string) {
 		u.To, u.Source = run.Version, SourceProgram
 		u.Next = "Concordat " + u.To + ". Checked: the new code is the very program that shows you this."
 	case u.To != "":
-		u.Next = "Concordat " + u.To + ", as a trusted node reports that runs the new code already."
+		u.Next = "Concordat " + u.To + ", as reported by a trusted node that runs the new code already."
 	case len(claims) > 0:
 		u.To, u.Source = claims[len(claims)-1], SourceProposer
 		u.Next = "The proposer calls it " + u.To + ". Nothing checks that: compare the digest with that of a build that you trust."

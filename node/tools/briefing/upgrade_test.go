@@ -33,12 +33,12 @@ func TestEachVersionComesWithWhoseWordItIs(t *testing.T) {
 		own, title, want, next string
 	}{
 		{[]program{old}, newCode, "to 9.9.9", "Upgrade from 0.4.0 to " + run.Version, "very program"},
-		{[]program{old, moved}, "?", "to 9.9.9", "Upgrade from 0.4.0 to 0.4.1", "a trusted node reports"},
+		{[]program{old, moved}, "?", "to 9.9.9", "Upgrade from 0.4.0 to 0.4.1", "reported by a trusted node"},
 		{[]program{old}, "?", "0.4.0 to 0.10.0 <b>checked</b>",
 			"Upgrade from 0.4.0 to code 1b1b1b1b…, which the proposer calls 0.10.0", "Nothing checks that"},
 		{[]program{old}, "?", "Back to 0.3.0",
 			"Upgrade from 0.4.0 to code 1b1b1b1b…, which the proposer calls 0.3.0", "EARLIER"},
-		{[]program{moved}, "?", "", "Set the terms of the upgrade to 0.4.1", "a trusted node reports"},
+		{[]program{moved}, "?", "", "Set the terms of the upgrade to 0.4.1", "reported by a trusted node"},
 		{[]program{{oldCode, ""}}, "?", "", "Upgrade to code 1b1b1b1b…", "unknown"},
 	} {
 		u := parseUpgrade(proposalOf(listNew, moveNew))

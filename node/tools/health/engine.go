@@ -18,6 +18,7 @@ func (s *Summary) noteEngines(f *Facts) {
 	slices.Sort(ids)
 	if ids = slices.Compact(ids); len(ids) > 0 {
 		s.Engine = "the plain JavaScript engine, which is unconfined, runs on " +
-			escape.Plural(len(ids), "node", "nodes") + ": " + shortIDs(ids)
+			escape.Plural(len(ids), "node", "nodes") + ": " + shortIDs(ids) +
+			"; a bug in that engine could let a script reach the node's keys"
 	}
 }

@@ -63,10 +63,10 @@ func describeExpiringUsers(f *Facts, now time.Time) string {
 	case certs.NotYetValid:
 		validity = "is valid only from " + next.NotBefore.Format(time.RFC3339)
 	}
-	text := fmt.Sprintf("that of user %s (%.8s) %s", quote(next.CommonName), quote(next.Name),
+	text := fmt.Sprintf("the certificate of user %s (%.8s) %s", quote(next.CommonName), quote(next.Name),
 		validity)
 	if due > 1 {
-		text += ", and `concordat gov users` shows more"
+		text += ", and `concordat gov users` shows more that need renewal"
 	}
 	return text + ": propose renew_user or remove_user"
 }

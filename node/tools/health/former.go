@@ -52,15 +52,15 @@ func (s *Summary) describeConsortium(f *Facts) {
 	if n.Members == 0 || !slices.ContainsFunc(f.Organisations, isRecorded) {
 		return
 	}
-	s.Shares = fmt.Sprintf("%d of %d decrypt the ledger", n.Threshold, n.Shares)
+	s.Shares = fmt.Sprintf("any %d of %d recovery shares decrypt the ledger", n.Threshold, n.Shares)
 	if n.IsBehind() {
-		s.Shares += ", which is no majority: `concordat gov new set_recovery_threshold` raises that"
+		s.Shares += ", which is no majority: `concordat gov new set_recovery_threshold` raises that threshold"
 	}
 	s.Shares = joinParts(s.Shares, n.LostKeyCost())
 	s.Former = describeFormer(f.Consortium.Former)
 	unrecorded := consortium.ListUnrecorded(f.listChanges(), f.Organisations, f.Consortium.Former)
 	if len(unrecorded) > 0 && f.Consortium.Remembers {
-		s.addTask("a member has to propose `concordat gov record --former`: the service does not know the keys of those who left before its upgrade, and so cannot refuse them all")
+		s.addTask("a member has to propose `concordat gov record --former`: the service does not know the keys of all members who left before its upgrade, and so could admit those keys again")
 	}
 	s.listUnswitched(f)
 }
@@ -85,7 +85,7 @@ func (s *Summary) listUnswitched(f *Facts) {
 	for _, old := range f.Consortium.Former {
 		next := f.Organisations.ByMember(f.Consortium.Former.AfterRotations(old.MemberID))
 		if next != nil && f.findWaiting(old.OperatorID) != nil {
-			s.addTask("%s has to run `concordat gov switch-keys`, and restart its node: that still has the old operator's key", next.Name)
+			s.addTask("%s has to run `concordat gov switch-keys`, and restart its node: the node still uses the operator's key from before the rotation", next.Name)
 		}
 	}
 }

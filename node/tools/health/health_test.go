@@ -39,7 +39,7 @@ func TestSummarize(t *testing.T) {
 		severity Severity
 		want     string
 	}{
-		{func(*Facts) {}, None, "open, and all is well\n3 of 3 alive, 1 failure left\nneeds no person, if 2 of 3 nodes and 2 of 3 followers come back; your follower remembers 2.9\nnone expires soon\nnothing waits for you"},
+		{func(*Facts) {}, None, "open, and all is well\n3 of 3 alive, 1 failure left\nneeds no person, if 2 of 3 nodes and 2 of 3 followers come back; your follower remembers the ledger up to transaction 2.9\nnone expires soon\nnothing waits for you"},
 		{func(f *Facts) { f.Progress = append(f.Progress, alive) }, None, "4 of 4 alive, 1 failure left"},
 		{func(f *Facts) { f.Progress[0].SilentMillis = new(int64(10_000)) }, NotReady, "open, but 1 node is silent\n2 of 3 alive, 0 failures left"},
 		{func(f *Facts) { f.Progress[0].SilentMillis = nil }, NotReady, "2 of 3 alive"},
@@ -53,13 +53,13 @@ func TestSummarize(t *testing.T) {
 		{func(f *Facts) { f.VacantSeats = 2 }, NotReady, "left; 2 seats are vacant"},
 		{func(f *Facts) { f.Network.Approval = nil }, None, "needs the members"},
 		{func(f *Facts) { f.Network.Approval.NotSealing = 1 }, None, "may need the members' shares"},
-		{func(f *Facts) { f.Network.Cert = expiring }, NotReady, "the service's is valid only until 2026-06-20"},
+		{func(f *Facts) { f.Network.Cert = expiring }, NotReady, "the service's certificate is valid only until 2026-06-20"},
 		{func(f *Facts) { f.Network.Cert, f.Network.Renewal = expiring, &tables.RenewalRule{DaysLeft: 30} }, None, "none expires soon"},
 		{func(f *Facts) { f.ServiceCert = []byte(expiring) }, NotReady, "your copy"},
 		{func(f *Facts) { f.Unvoted = []string{"0123456789"} }, None, "vote on 1 proposal: 01234567…"},
 		{func(f *Facts) {
 			f.Follower.Alerts = []alert.Alert{{Kind: alert.Vote}}
-		}, None, "your follower remembers 2.9"},
+		}, None, "your follower remembers the ledger up to transaction 2.9"},
 		{func(f *Facts) {
 			f.Follower.Alerts = []alert.Alert{{Kind: alert.Vote}, {Kind: alert.Clock, Text: "jump"}}
 		}, NotReady, "your follower alerts: jump"},
@@ -135,7 +135,7 @@ func TestObserve(t *testing.T) {
 	waiting := "https://" + plain.Listener.Addr().String()
 	for _, c := range []struct{ urls, want []string }{
 		{[]string{waiting, successor, open[1]}, []string{"1 of 1 alive", "1 seat is vacant", "vote on 1 proposal: b…"}},
-		{[]string{waiting, successor}, []string{"(unverified) being recovered: 1 of 2 approvals. It waits for x.", "your follower has approved"}},
+		{[]string{waiting, successor}, []string{"(unverified) being recovered: 1 of 2 approvals by members' followers. It waits for x.", "your follower has approved"}},
 		{[]string{redirecting, waiting}, []string{"(unverified) down: 127.0.0.1:", "waiting: two more seats"}},
 		{[]string{redirecting}, []string{"down: ", "redirected to"}},
 	} {

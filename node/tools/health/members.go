@@ -86,9 +86,9 @@ func describeUnseen(r *readiness.Report, changes []electorate.Change,
 				lasting = describeLeftMajority(r, c, former)
 			}
 		case needed > 0 && c.Inexact:
-			uncertain = fmt.Sprintf("it is unknown whether changes up to transaction %d have been seen: no follower has confirmed them for %s", c.At, nameMembers(r, missing))
+			uncertain = fmt.Sprintf("it is unknown whether followers have seen the changes of the members up to transaction %d: no follower has confirmed them for %s, who should run `concordat follow`", c.At, nameMembers(r, missing))
 		case needed > 0 && waiting == "":
-			waiting = fmt.Sprintf("the change of the members in transaction %d has yet to be seen by the followers of %d of these: %s; until then a majority of the former members can open an older copy, so have them run `concordat follow`", c.At, needed, nameMembers(r, missing))
+			waiting = fmt.Sprintf("the change of the members in transaction %d has yet to be seen by the followers of %d of these members: %s; until then a majority of the former members can open an older copy of the ledger, which lacks the change, so have the named members run `concordat follow`", c.At, needed, nameMembers(r, missing))
 		}
 	}
 	return cmp.Or(waiting, uncertain), lasting
@@ -105,8 +105,8 @@ func describeLeftMajority(r *readiness.Report, c electorate.Change,
 			names = append(names, "member "+shortIDs([]string{id}))
 		}
 	}
-	return fmt.Sprintf("the former members %s were a majority until transaction %d, so whoever has all their keys can reopen a copy from before it, which clients of ca_cert.pem would accept. "+
-		"If you distrust them, vote for `concordat gov new set_certificate_authority`, without --until, which would let them go on until its day: every client must get the new ca_cert.pem at once",
+	return fmt.Sprintf("the former members %s were a majority until transaction %d, so whoever has all their keys can reopen a copy of the ledger from before that transaction, and clients that trust ca_cert.pem would take it for the service. "+
+		"If you distrust them, vote for `concordat gov new set_certificate_authority`, without --until, since an overlap keeps the old authority valid. That vote cuts off all clients: every client must get the new ca_cert.pem at once",
 		strings.Join(names, " and "), c.At)
 }
 
@@ -123,7 +123,7 @@ func describeNewcomers(r *readiness.Report) string {
 	if !hasNewcomer || 2*len(absent) <= len(active) {
 		return ""
 	}
-	return fmt.Sprintf("too few followers keep up to see a new member become active, so a majority of the present members could open an older copy afterwards: first have these run `concordat follow`: %s", nameMembers(r, absent))
+	return fmt.Sprintf("too few followers keep up to see a new member become active, so a majority of the present members could open an older copy of the ledger afterwards, which lacks the new member: first have these members run `concordat follow`: %s", nameMembers(r, absent))
 }
 
 // seenTimeout is how long a command waits for followers that run, and seenInterval how often it

@@ -28,13 +28,13 @@ func (s *Summary) noteOverlap(f *Facts) {
 	if announced == nil {
 		return
 	}
-	text := fmt.Sprintf("a new authority is announced: at %s, clients that have only the former ca_cert.pem are cut off",
+	text := fmt.Sprintf("a new certificate authority is announced: at %s, clients that have only the former ca_cert.pem are cut off",
 		announced.Until.UTC().Format(time.RFC3339))
 	own, _ := keys.ParseCertsPEM(f.ServiceCert) // none after an error
 	next, err := keys.ParseCertPEM([]byte(announced.Cert))
 	if err == nil && slices.ContainsFunc(own, keys.IsAuthority) &&
 		!slices.ContainsFunc(own, next.Equal) {
-		text += ", and so are you: write ca_certificate of GET /node/network to your file"
+		text += ", and so are you: save the field ca_certificate of GET /node/network as your ca_cert.pem"
 		s.report(Notice, "your ca_cert.pem lacks the announced authority")
 	}
 	s.Certificates = joinParts(text, s.Certificates)

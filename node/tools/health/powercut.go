@@ -21,12 +21,12 @@ const maxClockSkew = certs.ClockAllowance / 2
 // describePowerCut promises a recovery without people only if each precondition is known to hold.
 func describePowerCut(f *Facts) string {
 	if f.Network.Approval == nil {
-		return "needs the members, who have not voted set_recovery_approval"
+		return "needs the members, who have not voted set_recovery_approval, which lets their followers approve a recovery"
 	}
 	var unsealed string
 	if n := f.Network.Approval.NotSealing; n > 0 {
 		unsealed = "may need the members' shares, since " +
-			escape.Plural(n, "node seals", "nodes seal") + " no secret"
+			escape.Plural(n, "node seals", "nodes seal") + " no ledger secret on disk"
 	}
 	r := f.Readiness
 	if r == nil {
@@ -41,10 +41,15 @@ func describePowerCut(f *Facts) string {
 	if obstacles != "" {
 		return obstacles
 	}
-	active := len(r.Electorate.Active)
-	return fmt.Sprintf("needs no person, if %d of %s and %d of %s come back",
+	active, absent := len(r.Electorate.Active), listAbsent(r)
+	promise := fmt.Sprintf("needs no person, if %d of %s and %d of %s come back",
 		needed, escape.Plural(len(r.Nodes), "node", "nodes"),
-		active/2+1, escape.Plural(active-len(listAbsent(r)), "follower", "followers"))
+		active/2+1, escape.Plural(active-len(absent), "follower", "followers"))
+	if len(absent) > 0 {
+		promise += "; that count leaves out the members without a ready follower: " +
+			nameMembers(r, absent)
+	}
+	return promise
 }
 
 // countNeededNodes returns how many trusted nodes make a quorum of seats, or one more than there
@@ -70,7 +75,7 @@ var nodeObstacles = []struct {
 		"needs the operators, since the ledger no longer lists the code or machine of node %s",
 	}, {
 		func(n *readiness.Node) bool { return n.Command != "" && !n.Sealed },
-		"may need the members' shares, since the newest secret is not sealed on node %s",
+		"may need the members' shares, since the newest ledger secret is not sealed on node %s",
 	}, {
 		func(n *readiness.Node) bool { return n.Unsynced },
 		"may lose commits and need the members, since ledger.sync is none on node %s",
@@ -132,15 +137,15 @@ func describeAbsentFollowers(r *readiness.Report) string {
 		return ""
 	}
 	return "may need the members, since no follower checks in as ready for " +
-		nameMembers(r, absent) + " (older versions never do)"
+		nameMembers(r, absent) + " (`concordat up` starts a follower; those of older versions never check in)"
 }
 
 func describeMissingRule(r *readiness.Report) string {
 	switch {
 	case r.AuthorityAt == 0:
-		return "needs a new certificate for clients and late nodes, since members have not voted set_certificate_authority"
+		return "needs a new certificate for clients and for nodes that come back late, since members have not voted set_certificate_authority"
 	case r.ReplacementsLeft == 0 && len(r.Nodes) > 2:
-		return "needs a vote for a node that is late, since set_node_replacement is not voted or used up"
+		return "needs a vote for a node that comes back late, since members have not voted set_node_replacement, or its replacements are used up"
 	}
 	return ""
 }
@@ -151,12 +156,12 @@ func (s *Summary) judgeSetAside(f *Facts) {
 		return
 	}
 	var files []string
-	advice := "they may never have been committed"
+	advice := "those entries may never have been committed"
 	for _, n := range f.Readiness.Nodes {
 		for _, d := range n.SetAside {
 			files = append(files, fmt.Sprintf("node %s has signed entries up to %s that the service lacks, in %s", shortIDs([]string{n.ID}), quote(d.Last), quote(d.File)))
 			if d.Serious {
-				advice = "the service seems to continue an older copy"
+				advice = "the service seems to continue an older copy of the ledger"
 				s.report(Notice, "a node has signed entries that a recovery left out")
 			}
 		}

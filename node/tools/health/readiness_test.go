@@ -47,8 +47,9 @@ func readyFacts() *Facts {
 func TestThePromiseTakesEveryPrecondition(t *testing.T) {
 	const promise = "needs no person"
 	for want, change := range map[string]func(*Facts, *report){
-		promise + ", if 3 of 3 nodes":            func(f *Facts, _ *report) { f.VacantSeats = 1 },
-		promise + ", if 2 of 3 nodes and 2 of 2": func(_ *Facts, r *report) { delete(r.Followers, "a") },
+		promise + ", if 3 of 3 nodes": func(f *Facts, _ *report) { f.VacantSeats = 1 },
+
+		promise + ", if 2 of 3 nodes and 2 of 2 followers come back; that count leaves out the members without a ready follower: a": func(_ *Facts, r *report) { delete(r.Followers, "a") },
 
 		"too many seats are vacant": func(f *Facts, _ *report) { f.VacantSeats = 3 },
 		"unknown, since this node":  func(f *Facts, _ *report) { f.Readiness = nil },
@@ -92,10 +93,10 @@ func TestUnseenChanges(t *testing.T) {
 	}
 	r.Followers["a"] = readiness.Follower{Seqno: 10}
 	fixture.Equal(t, says(change(50, "a b c")), "")
-	fixture.Contains(t, says(change(51, "a b c")), "of 2 of these: a, b, c;")
-	fixture.Contains(t, says(change(20, "a"), change(30, "a b")), "transaction 20", "these: a;")
+	fixture.Contains(t, says(change(51, "a b c")), "of 2 of these members: a, b, c;")
+	fixture.Contains(t, says(change(20, "a"), change(30, "a b")), "transaction 20", "these members: a;")
 	r.Followers["x"] = readiness.Follower{Seqno: 50} // of a removed member
-	fixture.Contains(t, says(change(20, "a b x")), "of 1 of these: a;")
+	fixture.Contains(t, says(change(20, "a b x")), "of 1 of these members: a;")
 	fixture.Contains(t, says(change(20, "b x y")), "gov new set_certificate_authority")
 	r.AuthorityAt = 20
 	fixture.Equal(t, says(change(20, "b x y")), "")

@@ -16,6 +16,6 @@ func (s *Summary) noteRecovery(f *Facts) {
 	s.Recovered = fmt.Sprintf("%s, last at transaction %s",
 		escape.Plural(f.Network.Recoveries, "time", "times"), quote(f.Network.Began))
 	if f.Follower != nil && f.Follower.Recovered != nil && f.Follower.Recovered.Alert != nil {
-		s.Recovered += "; you have not acknowledged that: see `concordat follow status`"
+		s.Recovered += "; you have not acknowledged that recovery: see `concordat follow status`"
 	}
 }

@@ -55,7 +55,7 @@ func (s *Summary) judgeStorage(f *Facts, now time.Time) {
 		parts[0] = escape.Plural(len(s.Repairs), "problem", "problems")
 	}
 	if untold > 0 {
-		parts = append(parts, escape.Plural(untold, "node does", "nodes do")+" not report")
+		parts = append(parts, escape.Plural(untold, "node does", "nodes do")+" not report on storage")
 	}
 	if lag > 0 {
 		parts = append(parts, "an index lags by "+escape.Plural(lag, "transaction", "transactions"))
@@ -103,7 +103,7 @@ func (s *Summary) judgeBackup(reports []scrub.Report, now time.Time) string {
 		}
 	}
 	if newest == nil {
-		return "no backup has reported"
+		return "no backup has reported to the nodes"
 	}
 	age := max(now.Sub(time.Unix(int64(newest.SignedAt), 0)), 0)
 	text := "the backup has no snapshot"

@@ -211,7 +211,7 @@ func describeApprovals(a *Approvals) string {
 	case !a.Ready:
 		return quote(a.WaitingFor)
 	}
-	return strings.TrimSuffix(fmt.Sprintf("%d of %d approvals. %s", len(a.Approved), a.Needed, quote(a.WaitingFor)), " ")
+	return strings.TrimSuffix(fmt.Sprintf("%d of %d approvals by members' followers. %s", len(a.Approved), a.Needed, quote(a.WaitingFor)), " ")
 }
 
 func (s *Summary) judgeNodes(f *Facts) {
@@ -287,7 +287,7 @@ func judgeFollower(f *Facts, now time.Time) (Severity, string) {
 	case f.Follower.Remembered == "":
 		return Behind, "your follower remembers nothing yet: it is starting; try `concordat status --wait`"
 	}
-	return None, "your follower remembers " + quote(f.Follower.Remembered)
+	return None, "your follower remembers the ledger up to transaction " + quote(f.Follower.Remembered)
 }
 
 // judgeCertificates names the first to expire of the certificates about which nodes would warn.
@@ -329,15 +329,15 @@ func listCertificates(f *Facts) (list []certs.Certificate) {
 	if rule := f.Network.Renewal; rule != nil {
 		leadTime = time.Duration(rule.DaysLeft) * 24 * time.Hour
 	}
-	add("the service's", f.Network.Cert, leadTime)
-	add("the authority's", f.Network.lastingAuthority(), 0)
+	add("the service's certificate", f.Network.Cert, leadTime)
+	add("the authority's certificate", f.Network.lastingAuthority(), 0)
 	if own := strings.TrimSpace(string(f.ServiceCert)); own != strings.TrimSpace(f.Network.Cert) &&
 		own != strings.TrimSpace(f.Network.Authority) {
-		add("your copy in --service-cert", own, 0)
+		add("your copy of the certificate in --service-cert", own, 0)
 	}
 	for _, n := range f.Nodes {
 		if n.Status == string(tables.NodeTrusted) {
-			add("that of node "+shortIDs([]string{n.ID}), n.Cert, leadTime)
+			add("the certificate of node "+shortIDs([]string{n.ID}), n.Cert, leadTime)
 		}
 	}
 	for _, c := range f.Expiring {
@@ -354,25 +354,25 @@ func isTurnedBack(a alert.Alert) bool { return a.Kind == alert.TurnedBack }
 func (s *Summary) listDuties(f *Facts) {
 	switch a := f.Approvals; {
 	case f.MemberID == "":
-		s.You = "name no member: `concordat login` keeps one"
+		s.You = "are not logged in as a member: after `concordat login`, this line shows what waits for you"
 	case f.Follower != nil && f.Follower.StopsMember:
 		s.You = "do not approve the recovery: `concordat follow status` says why"
 	case s.ServiceStatus == tables.ServiceWaiting:
-		s.You = "hand in your share, unless you have: `concordat recover approve`"
+		s.You = "hand in your share for the recovery, unless you have done so: `concordat recover approve`"
 	case f.Follower != nil && strings.Contains(f.Follower.Recovery, "do not approve"):
 		s.You = "your follower says: " + quote(f.Follower.Recovery)
 	case s.Remedy != "":
-		s.You = "decide nothing by hand before the remedy was tried"
+		s.You = "approve no recovery by hand until the operators have tried the remedy, which loses no data"
 	case a != nil && a.Rule && slices.Contains(a.Approved, f.MemberID):
-		s.You = "your follower has approved"
+		s.You = "your follower has approved the recovery"
 	case s.ServiceStatus == tables.ServiceRecovering && f.Follower != nil &&
 		slices.ContainsFunc(f.Follower.Alerts, isTurnedBack):
-		s.You = "have the operators bring a whole copy of the ledger: start the nodes that are off, or take your follower's; only if there is none, accept the loss with `concordat recover approve`"
+		s.You = "have the operators bring a whole copy of the ledger: start the nodes that are off, or take your follower's copy; only if no whole copy exists, accept the loss with `concordat recover approve`"
 	case a != nil && a.Rule && f.Follower != nil && f.Follower.Recovery != "":
 		s.You = "your follower says: " + quote(f.Follower.Recovery) +
 			"; to decide yourself: `concordat recover approve`"
 	case a != nil && a.Rule:
-		s.You = "keep your follower running; if the service goes on waiting: `concordat recover approve`"
+		s.You = "keep your follower running; if the service goes on waiting, approve the recovery yourself: `concordat recover approve`"
 	case s.ServiceStatus == tables.ServiceRecovering:
 		s.You = "look at the recovery and approve it: `concordat recover approve`"
 	case !s.Verified || f.Fault != nil:

@@ -135,7 +135,7 @@ var startPhases = map[boot.Phase]string{
 func describeWaiting(p *Progress) string {
 	if p.WaitsBecause == "" {
 		return "node " + shortIDs([]string{p.ID}) +
-			" asks to join: if it gets no seat within a minute, members vote on its node/join_proposal.json"
+			" asks to join: if it gets no seat within a minute, members vote on the proposal that the node wrote to node/join_proposal.json in its operator's folder"
 	}
 	return "node " + shortIDs([]string{p.ID}) + " gets no seat, because " + quote(p.WaitsBecause)
 }
@@ -143,7 +143,7 @@ func describeWaiting(p *Progress) string {
 func (s *Summary) listMove(f *Facts, m *tables.OpenMove) {
 	who := cmp.Or(f.Owners()[m.Operator], "operator "+shortIDs([]string{m.Operator}))
 	s.report(Notice, who+" has yet to finish a move")
-	s.addTask("%s has to finish the move from %s to %s: stop the node, and run `concordat up` at the new address; or `concordat node move --cancel`", who, quote(m.From), quote(m.Address))
+	s.addTask("%s has to finish the move from %s to %s: stop the node, and run `concordat up` at the new address; or give the move up with `concordat node move --cancel`", who, quote(m.From), quote(m.Address))
 	if p := f.findWaiting(m.Operator); p != nil && p.WaitsBecause != "" {
 		s.addTask("%s", describeWaiting(p))
 	}
@@ -167,7 +167,7 @@ func (s *Summary) listOwnTask(f *Facts, o *organisation.Organisation) {
 	}
 	switch waiting, starting := f.findWaiting(o.OperatorID), f.findStarting(o); {
 	case !o.Active && isAwaited:
-		s.addTask("%s is admitted, and has to run `concordat join URL` and `concordat up`; or members undo that with `concordat gov expel %[1]s`", o.Name)
+		s.addTask("%s is admitted, and has to run `concordat join URL` and `concordat up`; or members undo the admission with `concordat gov expel %[1]s`", o.Name)
 	case !o.Active:
 		s.addTask("%s has to become active: `concordat gov activate`", o.Name)
 	case isMoving:
@@ -207,7 +207,7 @@ func (s *Summary) listStrayNodes(f *Facts) {
 		}
 		if len(f.RuleOperators) > 0 && n.Operator != "" && !slices.Contains(f.RuleOperators, n.Operator) {
 			s.report(Notice, node+" would get no seat after a restart")
-			s.addTask("each restart of %s needs a vote, unless members add its operator to the rule: `concordat gov new set_node_replacement --with %s`", node, quote(n.Operator))
+			s.addTask("each restart of %s needs a vote, unless members add its operator to the replacement rule: `concordat gov new set_node_replacement --with %s`", node, quote(n.Operator))
 		}
 	}
 }

@@ -58,13 +58,13 @@ func (s *Summary) judgeTime(f *Facts) {
 		if n.DriftSeconds < 0 {
 			direction = "behind"
 		}
-		parts = append(parts, fmt.Sprintf("%s %s node %s", formatSeconds(n.DriftSeconds),
+		parts = append(parts, fmt.Sprintf("%s %s the clock of node %s", formatSeconds(n.DriftSeconds),
 			direction, shortIDs([]string{n.NodeID})))
 	}
 	if len(parts) > 0 {
 		slices.Sort(parts)
 		s.report(NotReady, "the time of transactions strays from a node's clock")
-		s.Time = "transactions are " + strings.Join(parts, ", ") +
+		s.Time = "the times of transactions are " + strings.Join(parts, ", ") +
 			": have the operators check their clocks"
 	}
 }

@@ -12,9 +12,9 @@ func TestJudgeTimeAndJobs(t *testing.T) {
 	for want, report := range map[string]scheduler.Report{
 		"": {Jobs: jobs{OverdueSeconds: maxOverdueSeconds}, Nodes: []scheduler.Reading{{}}},
 
-		"5 minutes late":        {Jobs: jobs{OverdueSeconds: maxOverdueSeconds + 1}},
-		"2 hours behind node":   {Nodes: []scheduler.Reading{{DriftSeconds: -7200}}},
-		"2 hours ahead of node": {Nodes: []scheduler.Reading{{DriftSeconds: 7200}}},
+		"5 minutes late":                     {Jobs: jobs{OverdueSeconds: maxOverdueSeconds + 1}},
+		"2 hours behind the clock of node":   {Nodes: []scheduler.Reading{{DriftSeconds: -7200}}},
+		"2 hours ahead of the clock of node": {Nodes: []scheduler.Reading{{DriftSeconds: 7200}}},
 		"1 job fails at an endpoint that was removed (/app/cutoff)": {Jobs: jobs{
 			Failing: 1, FailingRoutes: []string{scheduler.RemovedRoute},
 			RemovedRoutes: []string{"/app/cutoff"},

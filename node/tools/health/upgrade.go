@@ -81,7 +81,7 @@ func (s *Summary) judgeUpgrade(f *Facts, now time.Time) {
 	for _, n := range u.Nodes {
 		if node := "node " + shortIDs([]string{n.ID}); len(n.Lacks) > 0 {
 			s.report(Notice, node+" lacks a feature that the service uses")
-			s.addTask("%s runs %s, which ignores or misreads %s: restart it with a newer program, as `concordat upgrade plan` says, or have members stop using that", node, quote(n.Version), quote(features.Describe(n.Lacks)))
+			s.addTask("%s runs %s, which ignores or misreads %s: restart it with a newer program, as `concordat upgrade plan` says, or have members stop using what the node lacks", node, quote(n.Version), quote(features.Describe(n.Lacks)))
 		}
 	}
 	if u.Upgrade != nil && !u.TrialEnds.IsZero() {
@@ -106,24 +106,24 @@ func describeUpgrade(f *Facts) string {
 	hasDownNode := slices.ContainsFunc(f.Progress, isDown)
 	switch u := &f.Upgrade; {
 	case u.hasSeveralCodes:
-		return "more than one code may join: the new program's `concordat upgrade plan` says who does what next"
+		return "nodes with more than one code may join, as during an upgrade: the new program's `concordat upgrade plan` says who does what next"
 	case u.Upgrade == nil:
 		return ""
 	case u.Unlisted:
-		return "its code is no longer listed: members run `concordat gov upgrade` with the code that they want"
+		return "the upgrade's new code is no longer listed as trusted: members run `concordat gov upgrade` with the code that they want"
 	case !u.TrialEnds.IsZero() && (len(u.labels) == 0 || f.VacantSeats >= len(u.labels)):
 		return DescribeTrial(u.TrialEnds)
 	case f.VacantSeats > 0 && len(u.labels) > 0 || hasDownNode:
-		return "a seat is down: its operator starts the new program, or the old one if that fails; restart no other node, and see `concordat upgrade plan`"
+		return "a node is down: its operator starts the new program, or the old one if the new one fails; restart no other node, and see `concordat upgrade plan`"
 	case len(u.labels) > 0 && f.hasDisabledNode():
 		return "a node is stuck: restart no other node until it keeps up"
 	case len(u.labels) > 0 && f.countSeats() < MinFaultTolerantNodes:
-		return "the old code runs on " + strings.Join(u.labels, ", ") + "; no node can stop unnoticed here, so follow `concordat upgrade plan`"
+		return "the old code runs on " + strings.Join(u.labels, ", ") + "; with fewer than three nodes a restart interrupts the service, so follow `concordat upgrade plan`"
 	case len(u.labels) > 0:
-		return "restart with the new program, one at a time: " + strings.Join(u.labels, ", ") +
+		return "the operators of these nodes have to restart with the new program, one at a time: " + strings.Join(u.labels, ", ") +
 			"; or give the upgrade up, as `concordat upgrade plan` says"
 	}
-	return "all seats have moved, and the service is about to begin the trial, or to drop the old code"
+	return "all nodes run the new code, and the service is about to begin the trial of that code, or to drop the old code"
 }
 
 // MinFaultTolerantNodes is the number of nodes below which none can stop while the service goes on.
@@ -141,6 +141,6 @@ func (f *Facts) countSeats() (n int) {
 // DescribeTrial says until when operators can go back, and how members end that.
 func DescribeTrial(ends time.Time) string {
 	return "the new code is on trial until " + ends.UTC().Format("2006-01-02 15:04 MST") +
-		", and a restart with the previous program goes back; after a security fix, members end the trial now: `" +
+		", and until then operators can go back by restarting their nodes with the previous program; after a security fix, members end the trial now: `" +
 		EndTrialCommand + "`"
 }

@@ -17,14 +17,14 @@ func TestAnUpgradeSaysWhoDoesWhat(t *testing.T) {
 	begun := Upgrade{Upgrade: voted, labels: []string{"bob's node"}}
 	alive := Progress{Status: tables.NodeTrusted, SilentMillis: new(int64)}
 	for want, f := range map[string]*Facts{
-		"upgrade plan":               {Upgrade: Upgrade{hasSeveralCodes: true}},
-		"one at a time: bob's node":  {Upgrade: begun, Progress: []Progress{alive, alive, alive}},
-		"follow `concordat upgrade":  {Upgrade: begun, Progress: []Progress{alive, alive}},
-		"until 2027-01-07 12:00 UTC": {Upgrade: Upgrade{Upgrade: voted, TrialEnds: trialEnds}},
-		"a seat is down":             {Upgrade: begun, VacantSeats: 1},
-		"the old one if that fails":  {Upgrade: begun, Progress: []Progress{{Status: tables.NodeTrusted}}},
-		"no longer listed":           {Upgrade: Upgrade{Upgrade: voted, Unlisted: true}},
-		"about to begin":             {Upgrade: Upgrade{Upgrade: voted}},
+		"upgrade plan":                     {Upgrade: Upgrade{hasSeveralCodes: true}},
+		"one at a time: bob's node":        {Upgrade: begun, Progress: []Progress{alive, alive, alive}},
+		"follow `concordat upgrade":        {Upgrade: begun, Progress: []Progress{alive, alive}},
+		"until 2027-01-07 12:00 UTC":       {Upgrade: Upgrade{Upgrade: voted, TrialEnds: trialEnds}},
+		"a node is down":                   {Upgrade: begun, VacantSeats: 1},
+		"the old one if the new one fails": {Upgrade: begun, Progress: []Progress{{Status: tables.NodeTrusted}}},
+		"no longer listed":                 {Upgrade: Upgrade{Upgrade: voted, Unlisted: true}},
+		"about to begin":                   {Upgrade: Upgrade{Upgrade: voted}},
 	} {
 		fixture.Contains(t, describeUpgrade(f), want)
 	}

@@ -111,7 +111,7 @@ func describeBetterLedger(seats []Seat) string {
 			}
 		}
 		if len(older) > 0 {
-			return fmt.Sprintf("accept no loss: %s says that it has a better ledger; if the service still waits in a minute, have the operators restart %s", quote(better.Address), strings.Join(older, ", "))
+			return fmt.Sprintf("accept no loss: the node at %s says that it has a better ledger than the one that is being recovered; if the service still waits in a minute, have the operators restart %s", quote(better.Address), strings.Join(older, ", "))
 		}
 	}
 	return ""

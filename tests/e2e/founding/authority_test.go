@@ -82,7 +82,7 @@ func TestAPowerCutDuringAnOverlap(t *testing.T) {
 	replace("--until 30d", func(file []byte) bool {
 		return bytes.HasPrefix(file, old) && len(keys.SplitCertsPEM(file)) == 2
 	})
-	bob.Run("concordat status --wait").Exits(0).Prints("a new authority is announced")
+	bob.Run("concordat status --wait").Exits(0).Prints("a new certificate authority is announced")
 	bob.Run("concordat status --url https://" + bob.Address + " --service-cert " + former).
 		Prints("and so are you")
 

@@ -63,7 +63,7 @@ func TestOrganisationsRotateTheirKeysAndKeepTheirNodes(t *testing.T) {
 		o.Follower.Kill()
 		o.StartFollower()
 	}
-	out := awaitOutput(t, carol, "concordat status", "all is well", "3 of 3 alive", "2 of 3 decrypt")
+	out := awaitOutput(t, carol, "concordat status", "all is well", "3 of 3 alive", "2 of 3 recovery shares decrypt")
 	fixture.Equal(t, strings.Contains(out, "set_certificate_authority"), false, out)
 	carol.Run("concordat gov members").Exits(0).Prints("FORMER MEMBER", "rotated")
 

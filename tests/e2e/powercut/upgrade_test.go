@@ -151,7 +151,7 @@ func TestAnUpgradeIsGivenUp(t *testing.T) {
 	c.voteUpgrade(broken)
 	alice.NodeProgram = broken
 	c.restart(alice)
-	c.waitPrints("concordat status", "or the old one if that fails")
+	c.waitPrints("concordat status", "or the old one if the new one fails")
 	alice.NodeProgram = saveProgram(t, append(fixture.File(t, service.Binary(t)), 0)) // not listed
 	c.start(alice)
 	c.waitPrints("concordat status", "has to start a program that members list")

@@ -188,7 +188,7 @@ func chooseSuccessor(waiting []*Node, old *Node) (*Node, error) {
 	case len(here) == 0 && len(waiting) > 0:
 		return nil, cmdutil.NotReady(fmt.Errorf("no node that waits is of the operator of %s: start one with that operator's key and try again, or name another with --new", old))
 	case len(here) == 0:
-		return nil, cmdutil.NotReady(fmt.Errorf("no node waits for the seat of %s: start one with the command Auto or Join, and try again", old))
+		return nil, cmdutil.NotReady(fmt.Errorf("no node waits for the seat of %s: start one with `concordat up`, or with command.type Auto or Join in its configuration, and try again", old))
 	case len(here) == 1:
 		return here[0], nil
 	}
