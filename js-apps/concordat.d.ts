@@ -88,6 +88,51 @@ declare namespace concordat {
     function emit(account: string, value: unknown, options?: EmitOptions): void;
   }
 
+  /**
+   * Data that can be erased, once members have voted for `set_erasure`. A subject is a string of 1
+   * to 1,024 bytes, such as the random id of a customer.
+   */
+  namespace erasure {
+    /** Encrypts a value so that it opens until the subject is erased. It adds 58 bytes. */
+    function seal(subject: string, value: ArrayBuffer | ArrayBufferView): ArrayBuffer;
+
+    /** Returns undefined once the subject is erased, also for a value from a past transaction. */
+    function open(sealed: ArrayBuffer | ArrayBufferView): ArrayBuffer | undefined;
+
+    /** Destroys the subject's key if the transaction commits. Returns false if it has none. */
+    function erase(subject: string): boolean;
+
+    /** Times are milliseconds since 1970. */
+    interface Status {
+      /**
+       * From "committed" on, the service opens nothing that was sealed before. At "complete", all
+       * organisations have reported that their older keyrings are gone.
+       */
+      state: "none" | "pending" | "committed" | "complete";
+      /** That of the erasure, once it is committed. */
+      transactionId?: string;
+      erasedAt?: number;
+      completedAt?: number;
+    }
+
+    /** Says how far the last erasure of a subject has come. */
+    function status(subject: string): Status;
+
+    /** The 16 bytes that stand for a subject in the keys of tables. They never change. */
+    function subjectId(subject: string): ArrayBuffer;
+
+    /** One sealed value for each subject, under its `subjectId`. An erased value is absent. */
+    interface Table {
+      has(subject: string): boolean;
+      get(subject: string): ArrayBuffer | undefined;
+      set(subject: string, value: ArrayBuffer | ArrayBufferView): Table;
+      /** Removes the row. Its past values open until the subject is erased. */
+      delete(subject: string): void;
+    }
+
+    function table(table: string | kv.Table): Table;
+  }
+
   namespace node {
     /** The id of the node that runs the function. */
     function getId(): string;

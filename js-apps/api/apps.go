@@ -126,6 +126,9 @@ func (a *Apps) callOnLease(c *callState, e Endpoint, m ModuleSource,
 	out := &Response{}
 	err = l.it.serveMetered(c, e, m, o, out)
 	metrics := l.it.logMetrics
+	if l.entry != nil && c.touchedSubject() {
+		a.endReuse(l, e)
+	}
 	a.release(l, o)
 	switch {
 	case errors.Is(err, runtime.ErrOverdue):
@@ -145,7 +148,7 @@ func (a *Apps) callOnLease(c *callState, e Endpoint, m ModuleSource,
 	}
 	out.ApplyWrites, out.Claims = c.applyWrites, c.claims
 	if out.Error != nil && out.Error.Details != nil && o.LogDetails {
-		c.writeLog(slog.LevelError, "app", out.Error.Details.String())
+		c.writeLog(slog.LevelError, "app", c.detailsForLog(out.Error.Details))
 	}
 	return out, metrics && out.Error == nil, nil
 }
@@ -314,7 +317,7 @@ func prepareExports(i *runtime.Isolate, m runtime.Value) {
 func (it *interpreter) logTopLevel(name string, thrown runtime.Value, o Options) {
 	what := "log_exception_details would show what"
 	if d := it.describeException(thrown); o.LogDetails {
-		what = d.String()
+		what = it.call.detailsForLog(d)
 	}
 	it.call.writeLog(slog.LevelWarn, "js",
 		"the top level of "+name+", or of a module it imports, threw, and the rest of it did not run: "+what)

@@ -65,6 +65,8 @@ type Host struct {
 	Time TimeView
 	// Events is told of each event that the script emits. It may be nil.
 	Events EventObserver
+	// Erasure serves concordat.erasure. Without it, its functions throw.
+	Erasure ErasureView
 	// Node serves ccf.node, ccf.network and the JWT functions. Only GovRW scripts see them.
 	Node NodeActions
 	// SNP serves snp_attestation.verifySnpAttestation.
@@ -91,6 +93,9 @@ type Host struct {
 	// WarnsOfIgnored logs the locales and options that the web globals cannot honour. It is for
 	// development, since those may be private.
 	WarnsOfIgnored bool
+	// LogsErasable also logs the exceptions of calls that have used erasable data. It is for
+	// development, since no erasure reaches a log.
+	LogsErasable bool
 }
 
 // LevelFatal is the level of console.error. It is above slog.LevelError, as CCF's "fatal" is above

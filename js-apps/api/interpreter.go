@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"concordat/js-apps/erasure"
 	"concordat/js-apps/runtime"
 	"concordat/ledger"
 	"concordat/ledger/kv"
@@ -85,6 +86,8 @@ type callState struct {
 	ignored []string
 	// inferDeadline is when the inferences of the call must have ended; zero before the first.
 	inferDeadline time.Time
+	// erasure is nil until the script uses erasable data.
+	erasure *erasure.Session
 	// lastHistorical is the historical state that was used last.
 	lastHistorical struct {
 		state *State

@@ -475,6 +475,12 @@ func kvSet(i *runtime.Isolate, c *callState, this runtime.Value, t *openTable,
 	if !ok1 || !ok2 {
 		return i.Throw(runtime.TypeError, wantBuffers)
 	}
+	return putRow(i, c, this, t, key, value)
+}
+
+// putRow writes within the limits of the call, and returns this.
+func putRow(i *runtime.Isolate, c *callState, this runtime.Value, t *openTable,
+	key, value []byte) runtime.Value {
 	if c.writtenBytes += len(key) + len(value); c.writtenBytes > maxWrittenBytes {
 		return i.Throw(runtime.RangeError,
 			"A request can write at most "+itoa(maxWrittenBytes)+" bytes")

@@ -60,6 +60,7 @@ func probesConcordat(source []byte) bool {
 		"concordat.kv", "concordat?.kv", ".kv.range(", "concordat.node", "concordat?.node",
 		"concordat.events", "concordat?.events", "concordat.jobs.", "concordat?.jobs.",
 		"concordat.now(", "concordat?.now(", "concordat.schedule(", "concordat?.schedule(",
+		"concordat.erasure", "concordat?.erasure",
 	} {
 		if bytes.Contains(source, []byte(use)) {
 			return false

@@ -65,6 +65,8 @@ type generation struct {
 	idleCount int
 	// impureImages has the images whose modules each request loads itself.
 	impureImages map[imageKey]bool
+	// erasableHandlers have touched a subject, and get no reused interpreter any more.
+	erasableHandlers map[handlerKey]bool
 	// preparing has the images that Prepare is loading; closed when it is done.
 	preparing      map[imageKey]chan struct{}
 	reused         map[string]*reusedEntry
@@ -72,6 +74,9 @@ type generation struct {
 	lru            *list.List // of *reusedEntry, least recently used first
 	retired        bool
 }
+
+// handlerKey names the handler of an endpoint.
+type handlerKey struct{ module, function string }
 
 // generationKey is a version of an application and the memory that it had when it was loaded. If
 // that was too little for its top level, the application is loaded again once the service allows
@@ -131,8 +136,8 @@ func newGeneration(key generationKey) *generation {
 	g := &generation{
 		key: key, code: newCodeCache(),
 		idle: map[imageKey][]idleInterpreter{}, impureImages: map[imageKey]bool{},
-		preparing: map[imageKey]chan struct{}{},
-		reused:    map[string]*reusedEntry{}, lru: list.New(),
+		preparing: map[imageKey]chan struct{}{}, erasableHandlers: map[handlerKey]bool{},
+		reused: map[string]*reusedEntry{}, lru: list.New(),
 	}
 	return g
 }
@@ -160,7 +165,7 @@ func (a *Apps) acquire(e Endpoint, m ModuleSource, o Options,
 	c *callState) (*interpreterLease, *Failure, error) {
 	a.mu.Lock()
 	g := a.ensureGeneration(m.Version(), o.Limits)
-	if e.ReuseKey != nil {
+	if e.ReuseKey != nil && !g.erasableHandlers[handlerKey{e.Module, e.Function}] {
 		switch entry, failure := g.claimReused(*e.ReuseKey, o, c.host); {
 		case failure != nil:
 			a.mu.Unlock()
@@ -403,6 +408,16 @@ func (g *generation) evictReused(e *reusedEntry) {
 	if e.users == 0 && e.it != nil {
 		e.it.close()
 	}
+}
+
+// endReuse drops a reused interpreter whose variables may hold erasable data. To wait for the
+// erasure would not do: a later call could answer from them, and its response would be stored
+// unsealed. The handler gets resettable interpreters from now on, which cost less than new ones.
+func (a *Apps) endReuse(l *interpreterLease, e Endpoint) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	l.gen.erasableHandlers[handlerKey{e.Module, e.Function}] = true
+	l.gen.evictReused(l.entry)
 }
 
 // release ends a lease: the interpreter returns to the pool, or is closed.

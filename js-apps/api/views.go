@@ -161,6 +161,7 @@ func (it *interpreter) installConcordatGlobal(features concordatFeatures) bool {
 	}
 	return (!features.index || i.Set(concordat, nameIndex, newFunctionObject(i, indexFunctions))) &&
 		(!features.models || i.Set(concordat, nameModels, newFunctionObject(i, modelsFunctions))) &&
+		i.Set(concordat, nameErasure, newFunctionObject(i, erasureFunctions)) &&
 		i.Set(concordat, nameEvents, newFunctionObject(i, eventFunctions)) &&
 		i.Set(concordat, nameJobs, newFunctionObject(i, jobFunctions)) &&
 		i.Set(concordat, nameKV, newFunctionObject(i, rangeFunctions)) &&

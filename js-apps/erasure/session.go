@@ -14,6 +14,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/keyring"
 	"concordat/ledger/kv"
+	"concordat/ledger/refusal"
 )
 
 const (
@@ -63,10 +64,11 @@ type Session struct {
 	// Now returns the time of the transaction, in milliseconds since 1970.
 	Now func() (int64, error)
 
-	keys      *Keys
-	view      ledger.View
-	needsView bool
-	touched   touchedSubjects
+	keys         *Keys
+	view         ledger.View
+	needsView    bool
+	lacksKeyring bool
+	touched      touchedSubjects
 }
 
 // RequiredView returns the view in which the transaction must be sequenced, or 0 for any. Only the
@@ -78,9 +80,14 @@ func (s *Session) RequiredView() ledger.View {
 	return 0
 }
 
+// LacksKeyring reports whether a call has failed with refusal.ErrNoKeyring. The run must then be
+// dropped: its handler may have taken that for an erasure.
+func (s *Session) LacksKeyring() bool { return s.lacksKeyring }
+
 func (s *Session) loadKeys() (err error) {
 	if s.keys == nil {
 		s.keys, s.view, err = s.Node.Keys(s.Tx)
+		s.lacksKeyring = s.lacksKeyring || errors.Is(err, refusal.ErrNoKeyring)
 	}
 	return err
 }

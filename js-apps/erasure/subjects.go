@@ -60,6 +60,7 @@ func (s *Session) addSubject(id SubjectID, row subjectRow) (subjectKey, error) {
 	row.leaf = stripe.next
 	key, ok := s.keyOf(id, row)
 	if !ok { // the transaction sees a state from before the puncture of this leaf
+		s.lacksKeyring = true
 		return subjectKey{}, refusal.ErrNoKeyring
 	}
 	stripe.next++

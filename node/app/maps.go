@@ -3,6 +3,7 @@ package app
 import (
 	"strings"
 
+	"concordat/js-apps/erasure"
 	"concordat/ledger"
 	"concordat/ledger/kv"
 )
@@ -12,6 +13,7 @@ import (
 type Tx interface {
 	openTable(name string) (*kv.Map, error)
 	checkWritable(name string) error
+	erasureSession() (*erasure.Session, error)
 }
 
 // Map is a table of the service with typed keys and values. Everybody with the ledger can read

@@ -34,7 +34,7 @@ func modeAccess(m frontend.Mode) api.Access {
 func (a *App) ProvideServices(h *api.Host) {
 	h.Consensus, h.SNP = a.cfg.Consensus, a.cfg.SNP
 	h.Clock, h.Restrict = a.cfg.Clock, a.cfg.Restrict
-	h.WarnsOfIgnored = a.cfg.Trace
+	h.WarnsOfIgnored, h.LogsErasable = a.cfg.Trace, a.cfg.Trace
 	if a.cfg.Historical != nil {
 		h.Historical = rangeView{a.cfg.Historical}
 	}
@@ -55,7 +55,7 @@ func (a *App) callHandler(c *frontend.Context, h *api.Host) error {
 	o := a.Options(c)
 	a.provideForEndpoint(h, m, c)
 	h.Time, h.Log, h.OmitRequestLines = c, a.logScriptLine, a.cfg.OmitRequestLines
-	h.Events = c
+	h.Events, h.Erasure = c, c
 	e := api.Endpoint{
 		Module: m.Module, Function: m.Function, Method: c.Req.Method, Route: c.Endpoint.FullPath(),
 		ReuseKey: m.reuseKey(),

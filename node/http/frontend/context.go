@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"concordat/js-apps/erasure"
 	"concordat/ledger"
 	"concordat/ledger/kv"
 	"concordat/node/http/server"
@@ -71,11 +72,12 @@ type Context struct {
 	reader          *eventReader // nil unless the request reads events
 	polls           bool         // it runs again for a reader that waits
 	knowsPathStyle  bool
-	pathStyle       *Style          // for responses without an endpoint
-	keyed           *keyedRequest   // nil without a key of idempotency
-	retained        *server.Request // nil unless the response needs it after Handle
-	time            *runTime        // nil until the request asks for it
-	job             *jobRun         // nil for the request of a client
+	pathStyle       *Style           // for responses without an endpoint
+	keyed           *keyedRequest    // nil without a key of idempotency
+	retained        *server.Request  // nil unless the response needs it after Handle
+	time            *runTime         // nil until the request asks for it
+	job             *jobRun          // nil for the request of a client
+	erasure         *erasure.Session // nil until the run uses erasable data
 }
 
 // Ledger returns the node's consensus, nil before the node has any.
@@ -214,6 +216,7 @@ func (c *Context) releaseRetained() {
 
 func (c *Context) releaseTx() {
 	c.releaseTime()
+	c.erasure = nil
 	if c.tx != nil {
 		c.tx.Release()
 		c.tx = nil

@@ -57,6 +57,8 @@ var errorMappings = []errorMapping{
 		"This node has no memory for the request now. Nothing of it was recorded: send it again.", "1"},
 	{errNoTime, noRetry, unavailable, CodeTimeUnavailable,
 		"No majority of the nodes has told this one its clock. Nothing of the request was recorded: send it again.", "1"},
+	{refusal.ErrNoKeyring, noRetry, unavailable, CodeKeyringUnavailable,
+		"This node cannot use the keyring of erasable data now. Nothing of the request was recorded: send it again, and run `concordat status` if this lasts.", "1"},
 	{errScriptTooBig, noRetry, http.StatusInternalServerError, CodeInternalError,
 		"The script needs more than the %v MiB that this node has for one: give the node more memory, or let the request do less.", ""},
 	{refusal.ErrReconfiguring, retryWithBackoff, unavailable, CodeReconfigurationInProgress,

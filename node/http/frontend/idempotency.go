@@ -46,8 +46,9 @@ const (
 // keyedRequest is a request that has a key.
 type keyedRequest struct {
 	idempotency.Request
-	standsIn bool             // the key is a request id
-	reuses   *idempotency.Row // of another request with this request id
+	header, text string           // the name of the header, and the key in it
+	standsIn     bool             // the key is a request id
+	reuses       *idempotency.Row // of another request with this request id
 }
 
 // replayResponse answers the repeat of a request, for an authenticated caller.
@@ -58,6 +59,9 @@ func (c *Context) replayResponse() (replayed bool, err error) {
 		return false, err
 	}
 	row, err := c.Frontend.keys.Find(c.Ledger(), c.Tx(), &k.Request)
+	if err == nil && row != nil && row.Kind == idempotency.KindSealed {
+		err = c.openRow(row)
+	}
 	switch {
 	case err != nil:
 		return false, explainUnknownOutcome(err)
@@ -187,9 +191,13 @@ func (c *Context) respondAsBefore(row *idempotency.Row) error {
 	}
 	c.repeats = first
 	in, err := ParseForwardedResponse(row.Response)
-	if row.Kind == idempotency.KindTooLarge {
+	if row.Kind == idempotency.KindTooLarge || row.Kind == idempotency.KindSealed {
+		reason := "was too large to store"
+		if row.Kind == idempotency.KindSealed {
+			reason = "is not retained, since it concerns erasable data"
+		}
 		e := outcomeError(CodeResponseNotStored,
-			"This request was executed as transaction %s, but its response was too large to store: ask for the status of that transaction.", first)
+			"This request was executed as transaction %s, but its response %s: ask for the status of that transaction.", first, reason)
 		e.Header = append(e.Header, headerField(headerTxID, first.String()))
 		for _, f := range in.Fields { // none in a row from before 0.4.0
 			if f.Name == headerFirstStatus {
@@ -225,6 +233,11 @@ func (c *Context) storeResponse() error {
 		Status: resp.Status, Fields: resp.Fields, Body: resp.Body, Length: -1,
 	}
 	response, err := stored.Marshal()
+	if err == nil && c.touchedSubject() {
+		response, err = c.sealResponse(kind, response)
+		kind = idempotency.KindSealed
+		c.hideContent()
+	}
 	if err != nil {
 		return err
 	}

@@ -20,7 +20,7 @@ func (c *Context) digestKeyedRequest() (*keyedRequest, error) {
 	if key == "" {
 		return nil, err
 	}
-	k := &keyedRequest{standsIn: header != HeaderIdempotencyKey}
+	k := &keyedRequest{header: header, text: key, standsIn: header != HeaderIdempotencyKey}
 	k.Owner, k.View, k.Routes = ownerOf(c.Caller), c.Ledger().View(), c.routes.fingerprint()
 	k.SetTime(key)
 	body := sha256.Sum256(c.Req.Body)
@@ -47,6 +47,9 @@ func (c *Context) digestKeyedRequest() (*keyedRequest, error) {
 		b = appendTexts(b[:0], "sent", c.Endpoint.Verb, header, key, c.Session.PeerID(),
 			c.Req.Get("authorization"))
 		k.Aliases[1] = idempotency.Sum(append(b, k.Content[:]...))
+		if !severalRequests {
+			k.SealedAlias = sealedAlias{c}
+		}
 	}
 	return k, nil
 }

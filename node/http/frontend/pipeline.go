@@ -255,6 +255,9 @@ func (c *Context) authenticateAndHandle() (err error) {
 		if c.lacksTime() { // whatever the handler made of it
 			err = errNoTime
 		}
+		if c.lacksKeyring() {
+			err = refusal.ErrNoKeyring
+		}
 	}()
 	if err := c.openWithRoot(); err != nil {
 		return err
@@ -464,6 +467,9 @@ func (c *Context) submitTx() (ledger.TxID, error) {
 	}
 	defer c.endKeyedWrite()
 	if err := c.storeResponse(); err != nil {
+		return ledger.TxID{}, err
+	}
+	if err := c.requireErasureView(); err != nil {
 		return ledger.TxID{}, err
 	}
 	c.recordTime()

@@ -14,6 +14,12 @@ import (
 // Aliases are names of a request that outlast an update of the application. A zero one is absent.
 type Aliases [2]Digest
 
+// LazyAlias is an alias that is only computed if some row may have it.
+type LazyAlias interface{ Digest() Digest }
+
+// sealedMark is among the keys of an aliasIndex that has a row of KindSealed.
+var sealedMark = Digest{1}
+
 // ErrOtherRoute refuses a key that 0.4.0 may have stored under a route that has changed since.
 var ErrOtherRoute = errors.New("an equal request was stored under a key of the same millisecond")
 
@@ -46,6 +52,11 @@ func (s *Store) findByAlias(l Ledger, tx *kv.Tx, r *Request) (*Row, error) {
 	}
 	for _, alias := range r.Aliases {
 		if row, err := find(alias); row != nil || err != nil {
+			return row, err
+		}
+	}
+	if _, ok := keys[sealedMark]; ok && r.SealedAlias != nil {
+		if row, err := find(r.SealedAlias.Digest()); row != nil || err != nil {
 			return row, err
 		}
 	}
@@ -86,6 +97,9 @@ func readAliases(tx *kv.Tx) (keys map[Digest]Digest, err error) {
 	add := func(row storedRow, malformed error) bool {
 		if row.aliases == (Aliases{}) && row.time != 0 {
 			keys[likeness(row.owner, row.request, row.time)] = row.key
+		}
+		if row.kind == KindSealed {
+			keys[sealedMark] = row.key
 		}
 		for _, alias := range row.aliases {
 			if alias != (Digest{}) {

@@ -58,6 +58,7 @@ const (
 	KindResponse Kind = iota // the request's own
 	KindTooLarge             // a refusal in its place
 	KindReusedID             // a refusal: the request id has come with several requests
+	KindSealed               // a refusal, whose body has the response sealed for erasable subjects
 )
 
 const (

@@ -43,6 +43,8 @@ type Request struct {
 	LegacyKey Digest
 	// Aliases name the request without its route.
 	Aliases Aliases
+	// SealedAlias takes the place of the second alias in a row of KindSealed; nil for none.
+	SealedAlias LazyAlias
 	// Routes identifies all that Key takes from the application, for any request.
 	Routes uint64
 	// Content tells the request from others with the same key.
