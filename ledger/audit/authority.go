@@ -18,10 +18,14 @@ import (
 // stand for every later service, so no reader of private tables gets it.
 const authorityKeyTable = "ccf.internal.concordat.authority_key"
 
-// withoutAuthorityKey removes authorityKeyTable from writes that were just decrypted.
-func withoutAuthorityKey(ws ledger.WriteSet) ledger.WriteSet {
+// keyringSecretsTable is the private table with the key of the keyring's files. With it, an older
+// file would open erased data.
+const keyringSecretsTable = "ccf.internal.concordat.keyring_secrets"
+
+// withoutServiceKeys removes these two tables from writes that were just decrypted.
+func withoutServiceKeys(ws ledger.WriteSet) ledger.WriteSet {
 	return slices.DeleteFunc(ws, func(m ledger.MapWrites) bool {
-		return m.Name == authorityKeyTable
+		return m.Name == authorityKeyTable || m.Name == keyringSecretsTable
 	})
 }
 

@@ -77,7 +77,7 @@ func (s *secretChain) openEntry(e *ledger.Entry) (ledger.WriteSet, error) {
 		return nil, ErrNoSecret
 	}
 	ws, err := s.secretAt(e.Seqno).Open(e)
-	return withoutAuthorityKey(ws), err
+	return withoutServiceKeys(ws), err
 }
 
 // Secrets are the ledger secrets that recovery keys restore at a Point. They do not change, and any

@@ -64,11 +64,16 @@ func claimsDigest(claims string) ledger.Digest { return sha256.Sum256([]byte(cla
 
 // checkRecordable refuses an inference whose tensors could not be recorded.
 func checkRecordable(c *frontend.Context, v *Version) error {
-	if v.Record != tables.RecordTensors || c.Endpoint.Mode == frontend.ReadWrite {
-		return nil
+	switch {
+	case v.Record != tables.RecordTensors:
+	case c.Endpoint.Mode != frontend.ReadWrite:
+		return fmt.Errorf("the model %s records its tensors: only an endpoint that may write can ask it",
+			v.Name)
+	case c.TouchedSubject():
+		return fmt.Errorf("the model %s records its tensors for ever: a request that has used erasable data can only ask a model that records digests",
+			v.Name)
 	}
-	return fmt.Errorf("the model %s records its tensors: only an endpoint that may write can ask it",
-		v.Name)
+	return nil
 }
 
 // inferenceExchange is a request with its answer.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"concordat/js-apps/api"
+	"concordat/js-apps/erasure"
 	"concordat/ledger"
 	"concordat/node/http/frontend"
 )
@@ -25,6 +26,8 @@ type Trace struct {
 	Indexed bool
 	// Historical is set when the handler ran on a historical state.
 	Historical bool
+	// Erasable is set when the handler used concordat.erasure. Its request must not be stored.
+	Erasable bool
 	// Inferred has the responses of models, in order; one that failed is nil.
 	Inferred []json.RawMessage
 	// NodeID is that of concordat.node, and ServiceKeys its keys if the script asked for them.
@@ -78,8 +81,21 @@ func (a *App) startTrace(c *frontend.Context, e api.Endpoint, r *api.Request, h 
 	if h.Models != nil {
 		t.Inferred, h.Models = []json.RawMessage{}, tracedModels{h.Models, t}
 	}
+	h.Erasure = tracedErasure{h.Erasure, t}
 	c.Trace = t
 	return t
+}
+
+// tracedErasure records that a handler uses erasable data.
+type tracedErasure struct {
+	api.ErasureView
+	t *Trace
+}
+
+// Erasure implements api.ErasureView.
+func (e tracedErasure) Erasure() *erasure.Session {
+	e.t.Erasable = true
+	return e.ErasureView.Erasure()
 }
 
 // tracedModels records the responses of models, whose salts a second run could not make again.

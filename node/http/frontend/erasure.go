@@ -47,8 +47,8 @@ func (withoutErasure) CommittedID(ledger.Seqno) (ledger.TxID, bool) { return led
 // lacksKeyring reports whether this run needed the keyring in vain.
 func (c *Context) lacksKeyring() bool { return c.erasure != nil && c.erasure.LacksKeyring() }
 
-// touchedSubject reports whether this run has sealed, opened or erased anything.
-func (c *Context) touchedSubject() bool { return c.erasure != nil && c.erasure.HasTouched() }
+// TouchedSubject reports whether this run has sealed, opened or erased anything.
+func (c *Context) TouchedSubject() bool { return c.erasure != nil && c.erasure.HasTouched() }
 
 // requireErasureView lets the transaction be sequenced only in the view whose keys it gives out.
 func (c *Context) requireErasureView() error {

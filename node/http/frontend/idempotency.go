@@ -233,7 +233,7 @@ func (c *Context) storeResponse() error {
 		Status: resp.Status, Fields: resp.Fields, Body: resp.Body, Length: -1,
 	}
 	response, err := stored.Marshal()
-	if err == nil && c.touchedSubject() {
+	if err == nil && c.TouchedSubject() {
 		response, err = c.sealResponse(kind, response)
 		kind = idempotency.KindSealed
 		c.hideContent()
