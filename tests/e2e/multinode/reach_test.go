@@ -40,14 +40,15 @@ func TestANodeOfAnEarlierReleaseIsReached(t *testing.T) {
 	for _, release := range []string{revision.First, revision.Third, revision.Fourth} {
 		t.Run(release, func(t *testing.T) {
 			released := fixture.Must(revision.Build(fixture.Root(t), release, "./node/cmd/concordat"))(t)
-			w := startService(t, service.Options{Nodes: 1, JoinerBinary: released})
+			// The service has no app: the usual one needs features that the first release lacks.
+			w := &testService{Service: service.Start(t, service.Options{Nodes: 1, JoinerBinary: released})}
 			w.Pass(service.Action{Name: "add_virtual_host_data", Args: service.Args{
 				"host_data": fmt.Sprintf("%x", sha256.Sum256(fixture.File(t, released))),
 			}})
 			n := w.addPendingNode()
 			w.Pass(sandbox.ReplacementActions(n.ID, "", time.Now())...)
 			fixture.Check(t, w.WaitPartOfNetwork(t.Context(), n))
-			w.Write(w.Leader(), 3)
+			w.Pass(service.Action{Name: "trigger_ledger_chunk"}) // its commit needs both nodes
 		})
 	}
 }
