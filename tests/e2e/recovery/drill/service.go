@@ -219,9 +219,9 @@ func (s *Service) TryRecover(files NodeFiles) *Node {
 
 // NodeFiles has the files for a new node.
 type NodeFiles struct {
-	Ledger, Snapshots string   // folders that are copied into the node's
-	ReadOnly          []string // folders named as read-only ledger directories
-	Identity          []byte   // the previous identity, if not the newest
+	Ledger, Snapshots, Keyring string   // folders that are copied into the node's
+	ReadOnly                   []string // folders named as read-only ledger directories
+	Identity                   []byte   // the previous identity, if not the newest
 }
 
 // Files returns the files of a node, which must not run any more.
@@ -239,7 +239,7 @@ func (s *Service) Start(command map[string]any, files NodeFiles) *Node {
 	n := &Node{s: s, Dir: filepath.Join(s.Dir, fmt.Sprintf("node_%d", len(s.Nodes)))}
 	s.failOnError(os.MkdirAll(n.Dir, 0o755))
 	for name, from := range map[string]string{
-		"ledger": files.Ledger, "snapshots": files.Snapshots,
+		"ledger": files.Ledger, "snapshots": files.Snapshots, "keyring": files.Keyring,
 	} {
 		if _, err := os.Stat(from); from != "" && err == nil {
 			s.failOnError(os.CopyFS(filepath.Join(n.Dir, name), os.DirFS(from)))
