@@ -108,6 +108,7 @@ const (
 // wrong is an alert, and never ends the follower.
 func (w *Watcher) Run(ctx context.Context, f *Follower) error {
 	w.follower, ctx = f, f.withShortcut(ctx)
+	w.memory.makeGuardFolders()
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	var loops sync.WaitGroup
