@@ -16,7 +16,10 @@ func ReadFolder(dir string) (*Profile, error) {
 	if err != nil { // a folder that the user cannot look into has no profile either
 		return nil, nil
 	}
-	if !info.Mode().IsRegular() || !isOnlyUsers(info) {
+	if !isUsersOwn(info) {
+		return nil, fmt.Errorf("%s belongs to another user: run the command as that user or in a folder of your own, or do without by --profile %s", path, None)
+	}
+	if !info.Mode().IsRegular() || isWritableByOthers(info) {
 		return nil, fmt.Errorf("%s is no plain file that is yours and that only you can write: look at it and run `chmod go-w` on it, or do without by --profile %s", path, None)
 	}
 	p, err := Read(path)

@@ -4,5 +4,7 @@ package profile
 
 import "io/fs"
 
-// isOnlyUsers accepts every file, since the mode tells nothing about other users here.
-func isOnlyUsers(fs.FileInfo) bool { return true }
+// isUsersOwn accepts every file, since the mode tells nothing about other users here.
+func isUsersOwn(fs.FileInfo) bool { return true }
+
+func isWritableByOthers(fs.FileInfo) bool { return false }

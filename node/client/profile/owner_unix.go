@@ -8,8 +8,10 @@ import (
 	"syscall"
 )
 
-// isOnlyUsers reports whether a file is the user's, and no other user can write it.
-func isOnlyUsers(info fs.FileInfo) bool {
+// isUsersOwn reports whether a file belongs to the user.
+func isUsersOwn(info fs.FileInfo) bool {
 	stat, ok := info.Sys().(*syscall.Stat_t)
-	return ok && int(stat.Uid) == os.Geteuid() && info.Mode().Perm()&0o022 == 0
+	return ok && int(stat.Uid) == os.Geteuid()
 }
+
+func isWritableByOthers(info fs.FileInfo) bool { return info.Mode().Perm()&0o022 != 0 }
