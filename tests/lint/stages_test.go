@@ -151,7 +151,7 @@ var outsideTheStages = map[string][]string{
 	"the tests of node/deploy run their scripts": {
 		"image", "packages", "install", "node/deploy/images", "node/deploy/packages",
 		"node/deploy/source", "node/deploy/stage", "node/deploy/package/installed",
-		"node/deploy/package/removing", "node/client/python/pack",
+		"node/deploy/package/removing", "node/deploy/package/removed", "node/client/python/pack",
 	},
 	"tests/e2e/enclave runs their scripts, as far as it can without EGo": {
 		"enclave", "dev-enclave", "image-sgx", "tests/run/enclave", "tests/run/dev-enclave",

@@ -22,3 +22,4 @@ rpm: {buildhost: localhost}
 scripts:
   postinstall: node/deploy/package/installed
   preremove: node/deploy/package/removing
+  postremove: node/deploy/package/removed
