@@ -21,6 +21,8 @@ type Findings struct {
 	Discrepancy string
 	// Unlisted names a node of it that does not prove to run code which was listed before it began.
 	Unlisted string
+	// Keyring is nil if its ledger needs no keyring, or one of its nodes has it.
+	Keyring *KeyringGap
 
 	// The rest says whether approvals can take the place of a vote, so only followers fill it in.
 
@@ -50,6 +52,8 @@ type Overrides struct {
 	Code bool
 	// Loss, unless zero, is the first transaction that may be lost.
 	Loss ledger.Seqno
+	// KeyringLoss: the successor may open without the keyring.
+	KeyringLoss bool
 }
 
 func (o *Overrides) acceptsFork(service string) bool {
@@ -147,6 +151,9 @@ func (f *Findings) listHazards(o *Overrides) (list []hazard) {
 			Override:  "--pin, or its own certificate as --service-cert",
 			Risk:      "that code can read the shares and the private ledger",
 		}, o.Code})
+	}
+	if f.Keyring != nil {
+		list = append(list, hazard{f.Keyring.refusal(), o.KeyringLoss})
 	}
 	return list
 }

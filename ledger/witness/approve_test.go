@@ -97,7 +97,7 @@ func TestDecideApproval(t *testing.T) {
 
 // Each set of faults meets each set of overrides.
 func TestEachOverrideExcusesOnlyItsOwnFault(t *testing.T) {
-	const fork, discrepancy, code, loss, sets = 1, 2, 4, 8, 16
+	const fork, discrepancy, code, loss, keyring, sets = 1, 2, 4, 8, 16, 32
 	older := newService(t).write(3)
 	first := older.copy().write(3)
 	root := first.signed()
@@ -113,11 +113,13 @@ func TestEachOverrideExcusesOnlyItsOwnFault(t *testing.T) {
 			Discrepancy: choose(faults&discrepancy, "4.9: a member is added", ""),
 			Unlisted:    choose(faults&code, "node a", ""),
 			Candidate:   choose(faults&loss, short, whole),
+			Keyring:     choose(faults&keyring, &witness.KeyringGap{}, nil),
 		}
 		o := &witness.Overrides{
 			Forks:       choose(accepted&fork, []string{"01234567"}, []string{"", "0123456", "11234567"}),
 			Discrepancy: choose(accepted&discrepancy, "4.9", "4."),
 			Code:        accepted&code != 0,
+			KeyringLoss: accepted&keyring != 0,
 			Loss:        choose(accepted&loss, older.last()+1, 1),
 		}
 		m, left := root.Memory(nil), faults&^accepted

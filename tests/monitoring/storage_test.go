@@ -24,8 +24,11 @@ func TestStorageRaisesAlerts(t *testing.T) {
 		"all is well": {database{
 			"concordat_damaged_files": of(0), "concordat_index_holes": of(0),
 			"concordat_index_lag_transactions": of(100_000),
+			"concordat_keyring_loaded":         of(1), "concordat_keyring_stored": of(1),
 		}, nil},
 		"damage":                {database{"concordat_damaged_files": of(1)}, []string{"ConcordatFileDamaged ledger"}},
+		"no keyring":            {database{"concordat_keyring_loaded": of(0)}, []string{"ConcordatKeyringMissing ledger"}},
+		"no file of it":         {database{"concordat_keyring_stored": of(0)}, []string{"ConcordatKeyringMissing ledger"}},
 		"a hole":                {database{"concordat_index_holes": of(1)}, []string{"ConcordatIndexHasHoles ledger"}},
 		"lag":                   {database{"concordat_index_lag_transactions": of(100_001)}, []string{"ConcordatIndexLags ledger"}},
 		"a new snapshot":        {backup(4*day, now, 1e6), nil},

@@ -14,5 +14,8 @@ func getRules(c *frontend.Context) error {
 			rules[name] = jsondoc.Opaque(row)
 		}
 	}
+	if config, _, err := tables.Config.Get(c.Tx()); err == nil && config.Erasure != nil {
+		rules["set_erasure"] = tables.ErasureRule{GraceSeconds: config.Erasure.GraceSeconds}
+	}
 	return respondJSON(c, rules)
 }

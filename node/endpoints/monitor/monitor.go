@@ -16,6 +16,7 @@ import (
 	"concordat/governance/preview"
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/keyring"
 	"concordat/ledger/kv"
 	"concordat/node/attest"
 	"concordat/node/auth/jwks"
@@ -75,6 +76,8 @@ type Monitor struct {
 	Log       *slog.Logger // for its dropped lines
 	// Proposals returns the number of open proposals.
 	Proposals func(*kv.Tx) int
+	// Keyring returns what this node has of the keyring.
+	Keyring func() keyring.NodeStatus
 
 	roster membership.Roster
 }

@@ -56,6 +56,8 @@ var seriesTable = []seriesSpec{
 	{"snapshot_too_large", "", "Whether the newest snapshot that was due was above 64 GiB.", boolSeries(func(r *scrapeState) bool { return r.Node.SnapshotTooLarge() })},
 
 	{"damaged_files", "place", "Files that are damaged or missing, and that the node could not mend.", damagedFiles},
+	{"keyring_loaded", "", "1 if the node has the keyring of erasable data in memory. Absent if the service has none.", keyringSeries(isKeyringLoaded)},
+	{"keyring_stored", "", "1 if the node has a good file of the keyring on its disk, and can replace it. Absent if the service has none.", keyringSeries(isKeyringStored)},
 	{"index_holes", "", "Parts of the ledger that the index could not read.", ledgerSeries(func(r *scrapeState) uint64 { return uint64(len(r.storage.IndexHoles)) })},
 	{"index_lag_transactions", "", "Committed transactions that the index has not read yet, without holes.", ledgerSeries(func(r *scrapeState) uint64 { return r.storage.IndexLag })},
 	{"backup_snapshot_seqno", "", "The newest snapshot that a backup has reported to this node; 0 if it has none.", backupSeries(func(b *scrub.BackupSnapshot) uint64 { return b.Seqno })},

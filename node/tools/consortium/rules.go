@@ -17,7 +17,7 @@ import (
 var ErrRuleUnknown = errors.New("this node's release does not tell the rule in force")
 
 // IsRule reports whether an action replaces a whole rule, so that an edit has to start from it.
-func IsRule(name string) bool { return tables.Rules[name] != "" }
+func IsRule(name string) bool { return tables.Rules[name] != "" || name == "set_erasure" }
 
 // RuleInForce returns the arguments with which an action would leave its rule as it is. It returns
 // nil if there is no such rule. Numbers are json.Number.

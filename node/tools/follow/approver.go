@@ -13,6 +13,7 @@ import (
 
 	"concordat/ledger/base/escape"
 	"concordat/ledger/cose"
+	"concordat/ledger/keyring"
 	"concordat/ledger/witness"
 	"concordat/node/tools/follow/alert"
 )
@@ -26,6 +27,7 @@ type approvalSource interface {
 	// connections ended.
 	fetchApprovals(ctx context.Context, service string) (s *witness.ApprovalStatus, nodes []string,
 		err error)
+	fetchSuccessorKeyring(ctx context.Context, service string) (*keyring.Status, error)
 	sendApproval(ctx context.Context, service, member string, message []byte) error
 }
 
@@ -101,7 +103,7 @@ func (r *approvalResult) addRefusal(service string, refusal *witness.Refusal) {
 		witness.Doubt: alert.Trouble, witness.Rollback: alert.TurnedBack,
 	}[refusal.Objection]
 	if r.text == "" || raises && len(r.alerts) == 0 {
-		r.text, r.stopsMember = text, refusal.Override != ""
+		r.text, r.stopsMember = text, raises && refusal.Override != ""
 	}
 	if raises {
 		r.alerts = append(r.alerts, alert.New(kind, subject, "%s", text))
@@ -138,6 +140,9 @@ func (a *approver) consider(ctx context.Context, source *trackedSource, node app
 	// Until an orderly recovery is ready, the old primary may not have noticed its end.
 	if found.NotReady == "" || found.NotAllowed != "" {
 		found.Running = a.follower.newSearch().findRunning(ctx, s.service)
+	}
+	if found.NotReady == "" { // until then a node with the keyring may have yet to join
+		found.Keyring = s.fetchKeyringGap(ctx, source, node)
 	}
 	reading, cancel := context.WithTimeout(ctx, source.requestTimeout())
 	defer cancel()

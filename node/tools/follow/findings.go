@@ -46,7 +46,7 @@ func (f *Follower) listDoubts() (list []Doubt) {
 
 // examine asks the member's followers about a successor, and every known address for a service that
 // runs beside it.
-func (g *Guard) examine(ctx context.Context, service string,
+func (g *Guard) examine(ctx context.Context, info *client.ServiceInfo, service string,
 	memories []*Memory) (witness.Findings, error) {
 	var found witness.Findings
 	search := new(serviceSearch)
@@ -66,6 +66,11 @@ func (g *Guard) examine(ctx context.Context, service string,
 	nodes, err := g.searchLedger(ctx, search)
 	if err != nil {
 		return found, err
+	}
+	if isRecovering(info) {
+		if found.Keyring, err = g.fetchKeyringGap(ctx); err != nil {
+			return found, err
+		}
 	}
 	found.Running = search.findRunning(ctx, service)
 	g.reportSilent(ctx, search.unanswered, nodes)
@@ -105,19 +110,23 @@ func (s *serviceSearch) addRoot(root *witness.Root) {
 // skipClosedRoute returns nil in the place of an error that says that an interface or a gateway
 // lacks a route. Members must be able to vote there.
 func (g *Guard) skipClosedRoute(err error) error {
+	switch {
+	case client.NotThere(err):
+		return nil
+	case isClosedRoute(err):
+		g.Notify("warning: a recovery beside a running service may go unnoticed: " + escape.Line(err.Error()))
+		return nil
+	}
+	return err
+}
+
+func isClosedRoute(err error) bool {
 	e, answered := errors.AsType[*client.ServiceError](err)
 	closed := []int{
 		http.StatusUnauthorized, http.StatusForbidden, http.StatusMethodNotAllowed,
 		http.StatusServiceUnavailable,
 	}
-	switch {
-	case client.NotThere(err):
-		return nil
-	case answered && e.Code == "" && slices.Contains(closed, e.Status):
-		g.Notify("warning: a recovery beside a running service may go unnoticed: " + escape.Line(err.Error()))
-		return nil
-	}
-	return err
+	return answered && e.Code == "" && slices.Contains(closed, e.Status)
 }
 
 // searchLedger adds what a successor has inherited: the service before it, the authority, and the

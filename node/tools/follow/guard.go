@@ -26,6 +26,9 @@ var ErrTurnedBack = errors.New("this service does not continue the ledger that y
 // ErrUnsafe: to open a service has a risk that the member has not accepted.
 var ErrUnsafe = errors.New("this recovered service gets no help")
 
+// ErrNotYet: a recovered service has yet to show something, so a later try may pass.
+var ErrNotYet = errors.New("this recovered service gets no help yet")
+
 // NoMemory is the Guard.Memory of a member who decides without a follower.
 const NoMemory = "none"
 
@@ -159,7 +162,7 @@ func (g *Guard) checkMemories(ctx context.Context, info *client.ServiceInfo,
 	if s.Successor, s.service, err = g.fetchSuccessor(ctx, info); err != nil {
 		return 0, err
 	}
-	if s.found, err = g.examine(ctx, s.service, memories); err != nil {
+	if s.found, err = g.examine(ctx, info, s.service, memories); err != nil {
 		return 0, err
 	}
 	for _, m := range memories {
@@ -192,7 +195,7 @@ func (g *Guard) checkWithoutMemory(ctx context.Context, info *client.ServiceInfo
 	if !isRecovering(info) {
 		return g.checkNotJoining(ctx)
 	}
-	found, err := g.examine(ctx, keyID([]byte(info.Certificate)), nil)
+	found, err := g.examine(ctx, info, keyID([]byte(info.Certificate)), nil)
 	if err != nil {
 		return err
 	}
@@ -220,13 +223,17 @@ func (g *Guard) checkNotJoining(ctx context.Context) error {
 
 // newUnsafeError names the harmless remedy first, and then the override with its price.
 func newUnsafeError(r *witness.Refusal) error {
-	return fmt.Errorf("%w: %s. Nothing was sent: %s. If you go on with %s, %s", ErrUnsafe,
-		escape.Line(r.Reason), r.Remedy, escape.Line(r.Override), r.Risk)
+	kind := ErrUnsafe
+	if r.Objection == witness.NotYet {
+		kind = ErrNotYet
+	}
+	return fmt.Errorf("%w: %s. Nothing was sent: %s. If you go on with %s, %s", kind,
+		escape.Line(r.Reason), r.Remedy, escape.Line(r.Override), escape.Line(r.Risk))
 }
 
 func (g *Guard) warnOfRisks(r *witness.Ruling) {
 	for _, o := range r.Overridden {
-		risk := fmt.Sprintf("%s (%s)", o.Risk, escape.Line(o.Reason))
+		risk := escape.Line(fmt.Sprintf("%s (%s)", o.Risk, o.Reason))
 		if g.OnRisk != nil {
 			g.OnRisk(risk)
 		} else {

@@ -55,7 +55,8 @@ func examineAsMember(t *testing.T, o Options, next *ruledService, urls ...string
 	}))(t)
 	defer c.Close()
 	g := &Guard{Service: c, KnownURLs: urls}
-	return fixture.Must(g.examine(t.Context(), next.Service.ID(), []*Memory{MemoryIn(o.Dir)}))(t)
+	return fixture.Must(g.examine(t.Context(), &client.ServiceInfo{Status: "Recovering"},
+		next.Service.ID(), []*Memory{MemoryIn(o.Dir)}))(t)
 }
 
 func TestEveryKnownAddressIsAsked(t *testing.T) {

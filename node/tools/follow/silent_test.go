@@ -31,7 +31,8 @@ func TestOnlyASilentNodeIsNamed(t *testing.T) {
 		off.URL, strings.Replace(booting.URL, "http", "https", 1), s.serveCertified(authority),
 		s.serveCertified(authority, map[string]any{"primary_id": ""}),
 	}
-	fixture.Must(g.examine(t.Context(), next.Service.ID(), nil))(t)
+	fixture.Must(g.examine(t.Context(), &client.ServiceInfo{Status: "Recovering"},
+		next.Service.ID(), nil))(t)
 	fixture.SlicesEqual(t, lines, []string{SilenceWarning("the node at " + off.URL)})
 }
 

@@ -14,6 +14,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/ledger/base/jsondoc"
+	"concordat/ledger/keyring"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/ledger/merkle"
@@ -59,6 +60,7 @@ type auditedSuccessor struct {
 	// With a discrepancy the fields below are zero.
 	discrepancy string
 	tally       approval.Tally
+	keyring     keyring.Record
 	nodes       []successorNode // the first one, and each trusted one
 }
 
@@ -92,6 +94,7 @@ func (s *lookahead) successorAt(at *audit.Point, after *Signature) *auditedSucce
 }
 
 func (s *auditedSuccessor) readTables(tx *kv.Tx) (err error) {
+	s.keyring, _ = keyring.ReadRecord(tx)
 	if s.tally, err = approval.Count(tx); err != nil {
 		return err
 	}

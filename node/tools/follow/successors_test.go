@@ -22,6 +22,7 @@ import (
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/chunk"
 	"concordat/ledger/cose"
+	"concordat/ledger/keyring"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/ledger/merkle"
@@ -65,6 +66,7 @@ type ruledService struct {
 	// What it shows as a node.
 	hasPrimary, notReady bool
 	speaker, speaksOf    string // the node that answers, and its service if that is another
+	keyringNodes         []keyring.NodeStatus
 	posts                int
 	interfaces           map[string]jsondoc.Opaque
 }

@@ -18,6 +18,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger/base/retry"
 	"concordat/ledger/base/silence"
+	"concordat/ledger/keyring"
 	"concordat/node/client"
 	"concordat/node/recovery/readiness"
 	"concordat/node/scheduler"
@@ -77,6 +78,7 @@ type Facts struct {
 
 	Storage []scrub.Report // of the trusted nodes that tell
 	Time    scheduler.Report
+	Keyring *keyring.Status // nil if it is unknown
 
 	Follower      *follow.Status
 	FollowerFault error
@@ -458,13 +460,14 @@ func (f *Facts) fetchDetails(ctx context.Context, c *client.Client) (err error) 
 // fetchSurveys makes the requests for which a node asks all others. Each may wait for a silent one,
 // so they run at once.
 func (f *Facts) fetchSurveys(ctx context.Context, c *client.Client) error {
-	var storageErr, timeErr error
+	var storageErr, timeErr, keyringErr error
 	var surveys sync.WaitGroup
+	surveys.Go(func() { keyringErr = f.fetchKeyring(ctx, c) })
 	surveys.Go(func() { storageErr = f.fetchStorage(ctx, c) })
 	surveys.Go(func() { timeErr = f.fetchTime(ctx, c) })
 	f.Readiness, _ = fetchReadiness(ctx, c, readinessPath) // without it the summary says unknown
 	surveys.Wait()
-	return cmp.Or(storageErr, timeErr)
+	return cmp.Or(storageErr, timeErr, keyringErr)
 }
 
 // fetchDuties finds the organisations, the member, and the proposals on which it has not voted.

@@ -67,6 +67,9 @@ type Summary struct {
 	Engine string `json:"engine,omitempty"`
 	// Firmware is set while a node's host lacks a fix that AMD has published.
 	Firmware string `json:"firmware,omitempty"`
+	// Keyring is set if members voted for set_erasure, and Erasures once a node has the keyring.
+	Keyring  string    `json:"keyring,omitempty"`
+	Erasures *Erasures `json:"erasures,omitempty"`
 
 	// Members is set while a change of the members has yet to be seen, and SetAside while a node
 	// has signed entries that a recovery left out.
@@ -129,6 +132,7 @@ func Summarize(f *Facts, now time.Time) *Summary {
 		}
 	}
 	s.judgeStorage(f, now)
+	s.judgeKeyring(f, now)
 	s.judgeTime(f)
 	s.judgeJobs(&f.Time.Jobs)
 	s.noteRecovery(f)

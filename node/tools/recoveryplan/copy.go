@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
+	"concordat/ledger/keyring"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/ledger/receipt"
@@ -73,6 +75,7 @@ type Copy struct {
 	Shares    *Shares     `json:"shares,omitempty"`
 	Snapshots []*Snapshot `json:"snapshots"`
 	Models    []Model     `json:"models,omitempty"`
+	Keyring   *Keyring    `json:"keyring,omitempty"`
 
 	// SnapshotOnly is true if there is no ledger. A recovery then goes on after the newest
 	// snapshot.
@@ -295,7 +298,7 @@ type filteredState struct {
 
 var surveyTables = map[string]bool{
 	tables.ServiceInfoTable: true, tables.ServiceConfigTable: true, tables.MembersInfo: true,
-	tables.MembersEncryption: true, tables.ModelsTable: true,
+	tables.MembersEncryption: true, tables.ModelsTable: true, keyring.PublicTable: true,
 	tables.MembersCerts: true, tables.RecoverySharesTable: true, tables.AuthorityTable: true,
 }
 
@@ -309,7 +312,8 @@ func (f filteredState) Apply(id ledger.TxID, ws ledger.WriteSet) {
 		f.copy.OwnSigned = ledger.TxID{} // a new service begins here
 	}
 	for _, m := range ws {
-		if surveyTables[m.Name] {
+		if surveyTables[m.Name] &&
+			(m.Name != keyring.PublicTable || slices.ContainsFunc(m.Writes, isKeyringRow)) {
 			filtered = append(filtered, m)
 		}
 	}

@@ -49,6 +49,7 @@ func (c *Copy) describeService(state *kv.Store, o *Options) error {
 	tx := state.Begin()
 	defer tx.Release()
 	c.findModels(tx, o)
+	c.Keyring = readKeyring(tx)
 	info, ok, err := tables.Service.Get(tx)
 	if err != nil || !ok {
 		return err

@@ -42,6 +42,9 @@ func (r *rehearsalRun) runPublicRecovery(ctx context.Context) (string, bool, err
 	if err := r.prepareNodeDir(ctx); err != nil {
 		return "", false, err
 	}
+	if err := r.report.Copy.Keyring.CopyTo(filepath.Join(r.Sandbox, "keyring")); err != nil {
+		return "", false, err
+	}
 	n, err := startNode(r.Binary, r.Sandbox)
 	if err != nil {
 		return "", false, err

@@ -34,6 +34,10 @@ type Options struct {
 	Snapshots []string
 	// Models are further folders with files of models, likewise.
 	Models []string
+	// Keyrings are further folders with files of the keyring.
+	Keyrings []string
+	// AcceptKeyringLoss accepts a ledger whose keyring no copy has.
+	AcceptKeyringLoss bool
 	// AtLeast, unless zero, is a transaction that was surely committed, as a receipt shows.
 	AtLeast ledger.TxID
 	// Roots are what followers verified. The best copy must have each.
@@ -67,6 +71,9 @@ type Plan struct {
 	Warnings []string `json:"warnings"`
 	// Safe is false if a recovery now could lose committed transactions, or needs a decision first.
 	Safe bool `json:"safe"`
+
+	// whyUnsafe is the first of the warnings that are more than a note.
+	whyUnsafe string
 }
 
 // Survey reads and compares all copies. Faults of a copy are in the plan, and not in the error.
@@ -101,6 +108,7 @@ func Survey(ctx context.Context, dirs []string, o Options) (*Plan, error) {
 	}
 	p.suggestRepairs()
 	p.addWarnings(&o)
+	p.checkKeyring(&o)
 	return p, nil
 }
 
@@ -216,7 +224,9 @@ func (p *Plan) warnOfRoot(c *Copy, r *witness.Root) {
 }
 
 func (p *Plan) warnUnsafe(format string, args ...any) {
-	p.Safe = false
+	if p.Safe {
+		p.Safe, p.whyUnsafe = false, fmt.Sprintf(format, args...)
+	}
 	p.addNote(format, args...)
 }
 

@@ -7,8 +7,8 @@
 // ledger, and only their shares open the private state. If there was a way around that for
 // rehearsals, an attacker could use it, too.
 //
-// The copy is read in place and never changed. Only the files that were still open are copied,
-// because a recovery changes them.
+// The copy is read in place and never changed. Only the keyring and the files that were still open
+// are copied, because a recovery changes them.
 
 package recoveryplan
 
@@ -96,8 +96,8 @@ type rehearsalStep struct {
 	run  func(*rehearsalRun, context.Context) (text string, left bool, err error)
 }
 
-// modelStep is only for services with models.
-const modelStep = "models"
+// These steps are only for services with a keyring, and with models.
+const keyringStep, modelStep = "keyring", "models"
 
 var steps = []rehearsalStep{
 	{"files", (*rehearsalRun).surveyFiles},
@@ -105,6 +105,7 @@ var steps = []rehearsalStep{
 	{"members' votes", (*rehearsalRun).voteToOpen},
 	{"recovery shares", (*rehearsalRun).submitShares},
 	{"private recovery", (*rehearsalRun).awaitPrivateRecovery},
+	{keyringStep, (*rehearsalRun).awaitKeyring},
 	{modelStep, (*rehearsalRun).checkModelFiles},
 }
 
@@ -129,7 +130,8 @@ func Rehearse(ctx context.Context, o Rehearsal) (*Report, error) {
 func (r *rehearsalRun) runSteps(ctx context.Context) error {
 	skipReason := ""
 	for _, s := range steps {
-		if s.name == modelStep && len(r.report.Copy.Models) == 0 {
+		if s.name == modelStep && len(r.report.Copy.Models) == 0 ||
+			s.name == keyringStep && r.report.Copy.Keyring == nil {
 			continue
 		}
 		if skipReason != "" {
@@ -180,12 +182,16 @@ func (r *rehearsalRun) surveyFiles(ctx context.Context) (string, bool, error) {
 	case !c.Usable:
 		return "", false, errors.New(c.Reason)
 	case !p.Safe:
-		return "", false, errors.New(p.Warnings[0])
+		return "", false, errors.New(p.whyUnsafe)
 	case c.Service == nil:
 		return "", false, errors.New("the ledger names no service")
 	}
-	return fmt.Sprintf("%s whole, and signed up to %s",
-		escape.Plural(c.Files, "file is", "files are"), c.LastSigned), false, nil
+	text := fmt.Sprintf("%s whole, and signed up to %s",
+		escape.Plural(c.Files, "file is", "files are"), c.LastSigned)
+	if c.Keyring != nil {
+		text += "; a file of the keyring is whole too"
+	}
+	return text, false, nil
 }
 
 // listFileStats lists names, sizes and times of the files in a folder.

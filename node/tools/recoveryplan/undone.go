@@ -12,12 +12,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"concordat/governance/organisation"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
+	"concordat/ledger/keyring"
 	"concordat/ledger/keys"
 )
 
@@ -87,7 +89,7 @@ var ruleTables = map[string]string{
 // namedTables are those whose rows are told one by one.
 var namedTables = append([]string{
 	tables.MembersInfo, tables.MembersEncryption, tables.UsersCerts, tables.NodesInfo,
-	tables.AuthorityTable, tables.FollowerKeysTable, tables.UsersOverlaps,
+	tables.AuthorityTable, tables.FollowerKeysTable, tables.UsersOverlaps, keyring.PublicTable,
 }, codeTables...)
 
 // governanceRows has what a part of a ledger wrote last to these tables.
@@ -119,6 +121,9 @@ func (g *governanceRows) apply(writes ledger.WriteSet) {
 			g.put(m.Name, string(key), nil)
 		}
 		for _, w := range m.Writes {
+			if m.Name == keyring.PublicTable && !isKeyringRow(w) {
+				continue
+			}
 			value := w.Value
 			if isRule {
 				sum := sha256.Sum256(value)
@@ -164,6 +169,7 @@ func compareRows(kept, later *governanceRows) *Undone {
 		c.compareSet(table, func(key string, _ []byte) string { return "the code " + printKey(key) })
 	}
 	c.compareRules()
+	c.compareErasures()
 	c.compareOverlaps()
 	c.compareSet(tables.UsersCerts, describeUser) // last, since they may be many
 	return &c.Undone
@@ -199,6 +205,21 @@ func (c *comparison) compareMembers() {
 			c.BringsBack = append(c.BringsBack,
 				"the earlier recovery key of "+describeMember(r.key, member))
 		}
+	}
+}
+
+// compareErasures gives an upper bound: only the private ledger tells which generations of the
+// keyring erased a subject.
+func (c *comparison) compareErasures() {
+	readGeneration := func(g *governanceRows) uint64 {
+		row := g.tables[keyring.PublicTable][keyring.GenerationKey]
+		generation, _ := strconv.ParseUint(string(row), 10, 64) // 0 without a row
+		return generation
+	}
+	kept, later := readGeneration(c.kept), readGeneration(c.later)
+	if later > kept && (kept > 0 || !c.kept.isWhole) {
+		c.BringsBack = append(c.BringsBack, fmt.Sprintf("the data of up to %s, unless a node gets a keyring from after the erasure and before any later recovery: let the app erase again",
+			escape.Plural(later-kept, "erased subject", "erased subjects")))
 	}
 }
 

@@ -37,6 +37,8 @@ func (m *MemoryFlags) AddFlags(c *cobra.Command, env func(string) string) {
 		"go on although the service with this id still has a primary; two services are then open, and each lacks what the other commits")
 	c.Flags().StringVar(&m.accept.Discrepancy, "accept-discrepancy", "",
 		"go on although the recovered service did what members had not decided, from this transaction on; that stays in force")
+	c.Flags().BoolVar(&m.accept.KeyringLoss, "accept-keyring-loss", false,
+		"go on although no node of the recovered service has the keyring; sealed data is then unreadable")
 	m.cmd = c
 }
 
@@ -130,7 +132,7 @@ func WithGuardExitCode(err error) error {
 	switch {
 	case errors.Is(err, follow.ErrTurnedBack), errors.Is(err, follow.ErrUnsafe):
 		return Refused(err)
-	case errors.Is(err, witness.ErrUnproven):
+	case errors.Is(err, witness.ErrUnproven), errors.Is(err, follow.ErrNotYet):
 		return NotReady(err)
 	}
 	return err

@@ -148,7 +148,7 @@ func writeSummary(w io.Writer, s *health.Summary) {
 		{"Shares:", s.Shares}, {"Former:", s.Former},
 		{"Members:", s.Members}, {"Set aside:", s.SetAside}, {"Upgrade:", s.Upgrade},
 		{"Certificates:", s.Certificates}, {"You:", s.You}, {"Fingerprint:", s.Fingerprint},
-		{"Time:", s.Time}, {"Jobs:", s.Jobs}, {"Firmware:", s.Firmware},
+		{"Time:", s.Time}, {"Jobs:", s.Jobs}, {"Firmware:", s.Firmware}, {"Keyring:", s.Keyring},
 		{"Storage:", s.Storage}, {"Recovered:", s.Recovered}, {"Engine:", s.Engine},
 	}) {
 		if row[1] != "" {

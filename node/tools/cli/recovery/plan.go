@@ -28,6 +28,23 @@ type planFlags struct {
 	serviceCert                          string
 	atLeast, archives, snapshots, models []string
 	nodeSignatures                       bool
+	keyring                              keyringFlags
+}
+
+// keyringFlags say where else the keyring is, and whether a recovery may lack it.
+type keyringFlags struct {
+	dirs        []string
+	acceptsLoss bool
+}
+
+func (f *keyringFlags) addDirFlag(c *cobra.Command) {
+	c.Flags().StringArrayVar(&f.dirs, "keyring", nil,
+		"folder with further files of the keyring; may be repeated")
+}
+
+func (f *keyringFlags) addLossFlag(c *cobra.Command) {
+	c.Flags().BoolVar(&f.acceptsLoss, "accept-keyring-loss", false,
+		"go on although no copy has the keyring; sealed data is then unreadable")
 }
 
 func (a app) planCmd() *cobra.Command {
@@ -37,7 +54,7 @@ func (a app) planCmd() *cobra.Command {
 		Short: "Say which copy of a ledger to recover from",
 		Long: "Reads copies of one service's ledger, each in a folder of its own (a node's folder, or one with chunk files), as a recovery\n" +
 			"would read them, and changes nothing. It says which copy is best, what would be lost, where copies differ or are damaged,\n" +
-			"and what a recovery needs: the previous service's certificate, members' shares, a snapshot.\n" +
+			"and what a recovery needs: the previous service's certificate, members' shares, a snapshot, the keyring.\n" +
 			"It names the members, nodes, users, code and authority that a recovery from a copy would bring back, if another copy\n" +
 			"goes further, or the follower, the node or a running node of the organisation in whose folder it runs.\n" +
 			"Name the certificate that clients know the service by: without it each copy is taken for what it says it is.\n\n" +
@@ -50,6 +67,7 @@ func (a app) planCmd() *cobra.Command {
 		},
 	}
 	f.addFlags(c)
+	f.keyring.addLossFlag(c)
 	return c
 }
 
@@ -67,12 +85,19 @@ func (f *planFlags) addFlags(c *cobra.Command) {
 		"folder with further snapshots, for every copy; may be repeated")
 	c.Flags().StringArrayVar(&f.models, "models", nil,
 		"folder with further files of models, for every copy; may be repeated")
+	f.keyring.addDirFlag(c)
 }
 
 func (f *planFlags) loadOptions() (o recoveryplan.Options, err error) {
 	o = recoveryplan.Options{
 		Archives: f.archives, Snapshots: f.snapshots, Models: f.models,
 		NodeSignatures: f.nodeSignatures,
+		Keyrings:       f.keyring.dirs, AcceptKeyringLoss: f.keyring.acceptsLoss,
+	}
+	for _, dir := range o.Keyrings {
+		if _, err := os.Stat(dir); err != nil {
+			return o, cmdutil.Usagef("--keyring: %w", err)
+		}
 	}
 	for _, known := range f.atLeast {
 		if err := addKnownCommit(&o, known); err != nil {
@@ -316,6 +341,9 @@ func writeRequirements(w io.Writer, c *recoveryplan.Copy, checked bool) {
 	fmt.Fprintf(w,
 		"recover from %s: what is signed up to %s is kept, the new service begins with %d.%d\n",
 		from, c.LastSigned, c.LastSigned.View+2, c.LastSigned.Seqno+1)
+	if k := c.Keyring; k != nil && k.Newest() != nil {
+		fmt.Fprintf(w, "  keyring: %s\n", k.Newest().Path)
+	}
 	s := c.Service
 	if s == nil {
 		return

@@ -38,7 +38,8 @@ func (a app) rehearseCmd() *cobra.Command {
 			"ledger, which names the files of models that the copy must have.\n" +
 			"It needs the files that `concordat keygen --name NAME --enc-key` wrote: NAME_cert.pem, NAME_privk.pem and\n" +
 			"NAME_enc_privk.pem. Use a machine that you trust: its operator can read these keys and the private data.\n\n" +
-			"Exit code 3: more members are needed, or the command was interrupted. Exit code 4: the recovery would fail, or lose a model.",
+			"Exit code 3: more members are needed, or the command was interrupted. Exit code 4: the recovery would fail, or lose a model\n" +
+			"or the keyring.",
 		Example: "  concordat recover rehearse backup --service-cert service_cert.pem\n" +
 			"  concordat recover rehearse backup --service-cert service_cert.pem --member alice --member bob --output json",
 		Args: cmdutil.ExactArgs(1, "the folder of the copy"),

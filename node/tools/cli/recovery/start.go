@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -28,6 +29,7 @@ import (
 type startFlags struct {
 	backupFlags
 	atLeast []string
+	keyring keyringFlags
 }
 
 func (a app) startCmd() *cobra.Command {
@@ -69,6 +71,8 @@ func (a app) startCmd() *cobra.Command {
 		"weaker evidence to accept beyond what members listed, as for concordat follow")
 	c.Flags().StringArrayVar(&f.atLeast, "at-least", nil,
 		"what is known to be committed, as for recover plan; may be repeated")
+	f.keyring.addDirFlag(c)
+	f.keyring.addLossFlag(c)
 	return c
 }
 
@@ -85,7 +89,7 @@ type start struct {
 }
 
 func (s *start) run(ctx context.Context) error {
-	known, err := (&planFlags{atLeast: s.flags.atLeast}).loadOptions()
+	known, err := (&planFlags{atLeast: s.flags.atLeast, keyring: s.flags.keyring}).loadOptions()
 	if err != nil {
 		return err
 	}
@@ -108,7 +112,10 @@ func (s *start) run(ctx context.Context) error {
 		return err
 	}
 	defer site.Close()
-	if err := cmp.Or(s.prepareLedger(ctx, known), os.RemoveAll(scratch)); err != nil {
+	if err := s.prepareLedger(ctx, known); err != nil {
+		return err
+	}
+	if err := cmp.Or(s.best.Keyring.CopyTo(nodeKeyringDir()), os.RemoveAll(scratch)); err != nil {
 		return err
 	}
 	s.writeNext(s.Err)
@@ -147,7 +154,7 @@ func (s *start) readBackup(ctx context.Context, scratch string) error {
 		s.copy = filepath.Join(scratch, "backup")
 		s.flags.rebuild.Check = func(cert []byte) error {
 			check := backup.Check{From: place.Store, Staging: scratch, ServiceCert: cert}
-			if _, err := check.Restore(ctx, s.copy); err != nil {
+			if v, err := check.Restore(ctx, s.copy); err != nil && !hasOnlyKeyringDamage(v) {
 				return fmt.Errorf("%w; to go on with what is left, name the folder that `concordat backup restore` writes", err)
 			}
 			return nil
@@ -155,6 +162,12 @@ func (s *start) readBackup(ctx context.Context, scratch string) error {
 	}
 	s.folder, err = s.flags.rebuild.Run(ctx, s.App, s.cmd, place.Ledger)
 	return err
+}
+
+// hasOnlyKeyringDamage reports whether the plan may decide, which looks into other copies too.
+func hasOnlyKeyringDamage(v *backup.Verdict) bool {
+	return v != nil && len(v.Damage) > 0 && !slices.ContainsFunc(v.Damage,
+		func(d backup.Damage) bool { return !strings.HasPrefix(d.File, keyringFolder) })
 }
 
 // checkNode refuses a node that cannot start, or that no member would approve.

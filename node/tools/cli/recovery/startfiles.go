@@ -20,13 +20,23 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/founding"
+	"concordat/node/tools/ownnode"
 	"concordat/node/tools/recoveryplan"
 )
 
 const (
 	nodeLedgerDir    = founding.NodeDir + "/ledger"
 	previousCertFile = founding.NodeDir + "/previous_service_cert.pem"
+	keyringFolder    = "keyring"
 )
+
+// nodeKeyringDir returns the folder in which the organisation's node has its keyring.
+func nodeKeyringDir() string {
+	if dirs := ownnode.KeyringDirs("."); len(dirs) > 0 {
+		return dirs[0]
+	}
+	return filepath.Join(founding.NodeDir, keyringFolder)
+}
 
 // hasLaterService reports whether the node's files show that a later service has opened.
 func hasLaterService(ctx context.Context, than lineage.Lineage) bool {
@@ -85,6 +95,15 @@ func (s *start) prepareLedger(ctx context.Context, o recoveryplan.Options) error
 	trusted := s.folder.TrustedCert()
 	if _, err := keys.ParseCertsPEM(trusted); err != nil {
 		return err
+	}
+	// A folder that has lost its ledger may still have the keyring.
+	for _, dir := range []string{
+		nodeKeyringDir(), filepath.Join(s.folder.Profile.Memory, keyringFolder),
+	} {
+		if dir, err = filepath.Abs(dir); err != nil {
+			return err
+		}
+		o.Keyrings = append(o.Keyrings, dir)
 	}
 	o.Progress = s.progressPrinter()
 	plan, err := surveyUnderEach(ctx, dirs, &o, trusted)

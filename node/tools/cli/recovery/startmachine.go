@@ -31,12 +31,18 @@ func (s *start) prepareMachine(ctx context.Context, known recoveryplan.Options) 
 		return err
 	}
 	dir, err := writeRecoveringFolder()
+	if err == nil { // no node runs on this folder's own files, so none would drop a keyring there
+		err = s.best.Keyring.CopyTo(filepath.Join(dir, nodeKeyringDir()))
+	}
 	if err != nil {
 		return err
 	}
 	return s.Print(map[string]string{"folder": dir}, func(w io.Writer) {
 		fmt.Fprintf(w, "wrote %s: run `concordat image disk` there, and boot that disk once\n"+
 			"when the other nodes are back, replace it with a disk from this folder, and run `concordat up`\n", dir)
+		if s.best.Keyring != nil {
+			fmt.Fprintf(w, "then delete %s and that disk: no later erasure reaches their copies of the keyring\n", dir)
+		}
 		s.writeNext(w)
 	})
 }

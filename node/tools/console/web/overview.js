@@ -100,6 +100,7 @@ function About({ service, summary }) {
     powerCut && ["After a power cut", html`<${Sentence} text=${powerCut} />`],
     certificates && ["Certificates", html`<${Sentence} text=${certificates} />`],
     storage && ["Storage", html`<${Sentence} text=${storage} />`],
+    summary.keyring && ["Keyring", html`<${Sentence} text=${summary.keyring} />`],
     time && ["Time", html`<${Sentence} text=${time} />`],
     jobs && ["Jobs", html`<${Sentence} text=${jobs} />`],
     summary.firmware && ["Firmware", html`<${Sentence} text=${summary.firmware} />`],

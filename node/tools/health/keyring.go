@@ -1,0 +1,183 @@
+// keyring.go says who has the keyring of erasable data, and who keeps erasures from being complete.
+
+package health
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"concordat/governance/action"
+	"concordat/ledger/base/escape"
+	"concordat/ledger/keyring"
+	"concordat/ledger/witness"
+	"concordat/node/client"
+	"concordat/node/tools/follow"
+)
+
+// reportDelay is how long holders may take to remove an expired file and to report that.
+const reportDelay = 10 * time.Minute
+
+// Erasures are the numbers of a service whose members voted for set_erasure.
+type Erasures struct {
+	Total      uint64 `json:"total"`
+	Incomplete uint64 `json:"incomplete"`
+	Limit      uint64 `json:"limit"`
+	// RetainedBy has those who have not reported that their older keyrings are gone.
+	RetainedBy []Retainer `json:"retained_by,omitempty"`
+}
+
+// Retainer is an organisation, a node or a backup that may still have an erased key.
+type Retainer struct {
+	Name string `json:"name"`
+	// Since is the time of the oldest such erasure.
+	Since   time.Time `json:"since"`
+	Overdue bool      `json:"overdue"`
+}
+
+// fetchKeyring leaves it unknown behind a gateway that does not pass the route on.
+func (f *Facts) fetchKeyring(ctx context.Context, c *client.Client) (err error) {
+	f.Keyring, err = c.Keyring(ctx)
+	if e, ok := errors.AsType[*client.ServiceError](err); ok && e.Code == "" {
+		return nil
+	}
+	return err
+}
+
+func (s *Summary) judgeKeyring(f *Facts, now time.Time) {
+	k := f.Keyring
+	switch {
+	case k == nil || !k.Enabled:
+	case k.Record == nil || !k.Record.Ready:
+		s.Keyring = "not ready: apps can seal once more than half of the nodes have stored it"
+		s.report(NotReady, "its keyring is not ready")
+		s.judgeKeyringDisks(k)
+	case !slices.ContainsFunc(k.Nodes, func(n keyring.NodeStatus) bool { return n.Loaded }):
+		s.judgeMissingKeyring(k)
+		s.judgeKeyringDisks(k)
+	default:
+		s.Keyring = joinParts(s.judgeKeyringNodes(k), s.judgeKeyringCopies(k), s.judgeErasures(f, now))
+	}
+}
+
+func (s *Summary) judgeMissingKeyring(k *keyring.Status) {
+	problem, condition := "no node has loaded its keyring", "if that lasts, "
+	switch gap := follow.FindKeyringGap(*k.Record, k.Nodes); {
+	case gap == nil:
+		s.Keyring = "not loaded yet, although a node has a file of it"
+	case gap.Unknown != "":
+		s.Keyring = "not found yet: " + quote(gap.Unknown)
+	default:
+		s.Keyring, problem, condition = "LOST: no node has a file that fits", "its keyring is LOST", ""
+	}
+	s.Keyring += "; calls on sealed data get 503"
+	s.report(NotReady, problem)
+	s.addTask("%san operator has to copy the folder keyring of a follower or a backup beside a node's ledger; only if nobody has one, members give up the sealed data with %s",
+		condition, witness.KeyringGap{LossID: quote(k.Record.LossID())}.Vote())
+}
+
+func (s *Summary) judgeKeyringNodes(k *keyring.Status) string {
+	loaded := 0
+	for _, n := range k.Nodes {
+		if n.Loaded {
+			loaded++
+		} else if !n.Silent {
+			node := "node " + shortIDs([]string{n.NodeID})
+			s.report(NotReady, node+" lacks the keyring")
+			s.addTask("%s answers calls on sealed data with 503 until it has fetched the keyring: if that lasts, read its log", node)
+		}
+	}
+	s.judgeKeyringDisks(k)
+	return fmt.Sprintf("on %d of %d nodes", loaded, len(k.Nodes))
+}
+
+func (s *Summary) judgeKeyringDisks(k *keyring.Status) {
+	for _, n := range k.Nodes {
+		fault := "has a damaged file of the keyring"
+		if n.DiskError {
+			fault = "cannot list, write or remove its files of the keyring"
+		} else if len(n.Damaged) == 0 {
+			continue
+		}
+		fault = "node " + shortIDs([]string{n.NodeID}) + " " + fault
+		s.report(Notice, fault)
+		s.addTask("%s: its operator has to check its log, and the disk of keyring.directory", fault)
+	}
+}
+
+// judgeKeyringCopies looks for a file that would survive the loss of all nodes' disks.
+func (s *Summary) judgeKeyringCopies(k *keyring.Status) string {
+	var files []keyring.Name
+	for _, n := range k.Nodes {
+		files = append(files, n.BackupFiles...)
+	}
+	for _, m := range k.Members {
+		if m.Report != nil {
+			files = append(files, m.Report.Files...)
+		}
+	}
+	if slices.ContainsFunc(files, k.Record.Fits) {
+		return "a follower or backup has a copy"
+	}
+	s.report(Notice, "no follower or backup has reported a copy of its keyring")
+	s.addTask("somebody has to run a follower or `concordat backup run`, of version 0.5.0 or later: all sealed data is lost with the last copy of the keyring")
+	return "NO follower or backup has reported a copy"
+}
+
+func (s *Summary) judgeErasures(f *Facts, now time.Time) string {
+	k := f.Keyring
+	e := &Erasures{
+		Total: k.Erasures, Incomplete: k.Erasures - min(k.Completed, k.Erasures),
+		Limit: k.MaxErasures, RetainedBy: s.judgeRetainers(f, now),
+	}
+	s.Erasures = e
+	text := escape.Plural(e.Total, "erasure", "erasures")
+	if e.Limit > 0 && e.Total >= e.Limit-e.Limit/10 {
+		text += fmt.Sprintf(" of at most %d", e.Limit)
+		s.report(Notice, "it can erase only "+
+			escape.Plural(e.Limit-min(e.Total, e.Limit), "more subject", "more subjects"))
+	}
+	if e.Incomplete == 0 {
+		return text
+	}
+	text += fmt.Sprintf(", %d not complete (grace period: %s)", e.Incomplete,
+		action.FormatPeriod(k.Record.Grace))
+	var names []string
+	for _, r := range e.RetainedBy {
+		names = append(names, r.Name)
+	}
+	if len(names) > 0 {
+		text += "; older keyrings may be left with " + quote(strings.Join(names, ", "))
+	}
+	return text
+}
+
+// judgeRetainers warns only after the time for which keyring.Expired may retain a key.
+func (s *Summary) judgeRetainers(f *Facts, now time.Time) (list []Retainer) {
+	grace := time.Duration(f.Keyring.Record.Grace) * time.Second
+	add := func(name string, seconds uint64, remedy string) {
+		if seconds == 0 {
+			return
+		}
+		since := time.Unix(int64(seconds), 0).UTC()
+		isOverdue := now.Sub(since) > grace+grace/8+reportDelay
+		if list = append(list, Retainer{name, since, isOverdue}); isOverdue {
+			s.report(Notice, "an erasure is overdue")
+			s.addTask("%s may still have a key that was erased at %s: %s", name,
+				since.Format(time.RFC3339), remedy)
+		}
+	}
+	for _, m := range f.Keyring.Members {
+		add(f.Organisations.MemberLabel(m.MemberID), m.RetainsSince,
+			"it has to run its follower, or to remove its older files and run `concordat gov report-keyring`")
+	}
+	for _, n := range f.Keyring.Nodes {
+		node := f.Organisations.NodeLabel(n.NodeID)
+		add(node, n.RetainsSince, "its operator has to start it, or to mend its disk")
+		add("a backup of "+node, n.BackupRetainsSince, "its owner has to run `concordat backup run`")
+	}
+	return list
+}
