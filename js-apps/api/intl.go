@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"concordat/js-apps/runtime"
@@ -63,12 +64,41 @@ var (
 
 	intlAssignment = regexp.MustCompile(`(\.Intl|["']Intl["']\])\s*(\?\?|\|\|)?=[^=]`)
 	intlProbe      = regexp.MustCompile(`(typeof[\s(]+|\.)Intl\s*[^\s\w$.]|["']Intl["']\s*in\b`)
+
+	missingPartName = regexp.MustCompile(`\W(` + missingIntlParts + `)\W`)
+	// missingPartProbe matches as in `typeof Intl !== "undefined" && !!Intl.Locale`, which is false
+	// with our Intl as without it. Luxon asks so, and needs ours for time zones.
+	missingPartProbe = regexp.MustCompile(
+		`Intl\s*([!=<]+\s*["']\w+["']\s*)?&&\s*(!!)?Intl\.(` + missingIntlParts + `)\s*[&|?;,)}]`)
 )
 
-// expectsNoIntl reports whether a text assigns Intl, or asks for it and has no use for ours.
+// missingIntlParts are the members of ECMA-402's Intl that ours lacks.
+const missingIntlParts = "Collator|DisplayNames|DurationFormat|ListFormat|Locale|NumberFormat|" +
+	"PluralRules|RelativeTimeFormat|Segmenter|getCanonicalLocales|supportedValuesOf"
+
+// expectsNoIntl reports whether a text assigns Intl, or asks for it and either has no use for ours,
+// or would take ours for a whole one.
 func expectsNoIntl(source []byte) bool {
-	return matchesNear(source, "Intl", intlAssignment) ||
-		!bytes.Contains(source, []byte("DateTimeFormat")) && matchesNear(source, "Intl", intlProbe)
+	switch {
+	case matchesNear(source, "Intl", intlAssignment):
+		return true
+	case !matchesNear(source, "Intl", intlProbe):
+		return false
+	case !bytes.Contains(source, []byte("DateTimeFormat")):
+		return true
+	}
+	return namesMissingIntlPart(source) &&
+		matchesNear(missingPartProbe.ReplaceAllLiteral(source, nil), "Intl", intlProbe)
+}
+
+// namesMissingIntlPart looks for the names alone, since a text may reach Intl by another name.
+func namesMissingIntlPart(source []byte) bool {
+	for part := range strings.SplitSeq(missingIntlParts, "|") {
+		if matchesNear(source, part, missingPartName) {
+			return true
+		}
+	}
+	return false
 }
 
 // removeIntl removes the global if it is still ours.

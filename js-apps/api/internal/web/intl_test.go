@@ -63,6 +63,19 @@ func TestAnAppThatDidWithoutIntlGoesOn(t *testing.T) {
 		{`globalThis.Intl ? new Intl.Collator() : "own"`, "own"},
 		{`(globalThis.Intl ??= {DateTimeFormat: "own"}).DateTimeFormat`, "own"},
 		{`typeof Intl === "object" && typeof Intl.DateTimeFormat`, "function"},
+
+		// These name DateTimeFormat, and take any Intl for a whole one.
+		{`typeof Intl < "u" ? [new Intl.DateTimeFormat(), new Intl.NumberFormat()] : "own"`, "own"},
+		{`typeof Intl < "u" && Intl.DateTimeFormat ? new Intl.PluralRules() : "own"`, "own"},
+		{`typeof Intl < "u" && Intl.NumberFormat ().format(1) || "own" /* DateTimeFormat */`, "own"},
+		{`"Intl" in globalThis ? (({DateTimeFormat, Locale}) => new Locale("de"))(Intl) : "own"`, "own"},
+		{`globalThis.Intl ? ["DateTimeFormat", "Collator"].map((n) => new Intl[n]()) : "own"`, "own"},
+		{`typeof Intl < "u" && !!Intl.Locale || (typeof Intl < "u" ? Intl.Collator() : "no DateTimeFormat")`, "no DateTimeFormat"},
+
+		// These ask for the missing part itself, or name none, and so keep their time zones.
+		{`typeof Intl !== "undefined" && !!Intl.RelativeTimeFormat || typeof Intl.DateTimeFormat`, "function"},
+		{`"undefined"!=typeof Intl&&Intl.Locale?new Intl.Locale("de"):typeof Intl.DateTimeFormat`, "function"},
+		{`typeof Intl < "u" && new Date(0).toLocaleString() && typeof Intl.DateTimeFormat`, "function"},
 	} {
 		for range 2 {
 			r.expect("", "return "+c[0], c[1])
