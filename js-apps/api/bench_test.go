@@ -127,7 +127,7 @@ func benchmarkLog(b *testing.B, function string, reuse *string) {
 	}
 	req := putRequest()
 	req.Headers = req.Headers[1:4]
-	req.Query = "id=0"
+	req.Query, req.SearchParams = "id=0", []api.Param{{Name: "id", Value: "0"}}
 	req.Body = []byte(`{"id":0,"msg":"` + strings.Repeat("v", 256) + `"}`)
 	benchmarkCall(b, app, api.Endpoint{
 		Module: "/logging.js", Function: function, Method: "POST",
