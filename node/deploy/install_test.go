@@ -129,7 +129,7 @@ func TestModules(t *testing.T) {
 	c.mustRun(t, "", "git", "clone", "--quiet", "--bare", root, "served.git")
 	c.mustRun(t, "", "git", "-C", "served.git", "branch", "--force", "main", "HEAD")
 	install := deploySection(t, "With Go")[0]
-	app := manualSection(t, "spec/packaging.md", "## An application in its own Go module")[0]
+	app := deploySection(t, "With your own app in Go")[0]
 	out := c.mustRun(t, "", "bash", "-ec",
 		withFreePort(t, c, install+tutorialScript(t)+app)+"./notes version")
 	for _, want := range []string{"receipt.json is valid", "\ncommit ", "engine: rewritten"} {

@@ -52,22 +52,8 @@ shows dev " 500 "
 cat $terminals/dev.log
 mv good.js src/notes.js`
 
-// tokens lets the members trust a key for tests, and calls with tokens that it signs.
-const tokens = `
-openssl req -x509 -newkey rsa:2048 -nodes -keyout issuer.key -out issuer.pem -subj /CN=issuer -days 1
-X5C=$(openssl x509 -in issuer.pem -outform der | base64 -w0)
-echo '{"keys":[{"kid":"key-1","kty":"RSA","x5c":["'$X5C'"],"issuer":"https://issuer.example"}]}' > jwks.json
-keys=workspace/sandbox_common
-concordat gov new set_jwt_issuer --issuer https://issuer.example --keys jwks.json --vote \
-  --service-cert $keys/ca_cert.pem --member-cert $keys/member0_cert.pem --member-key $keys/member0_privk.pem
-b64url() { base64 -w0 | tr '+/' '-_' | tr -d '='; }
-with_token() {
-  local text=$(printf '{"alg":"RS256","kid":"key-1"}' | b64url).$(
-    printf '{"iss":"%s","aud":"%s","sub":"alice","exp":%s}' $1 $2 $(($(date +%s) + $3)) | b64url)
-  curl -s -w ' %{http_code}\n' --cacert $keys/ca_cert.pem https://127.0.0.1:8000/app/whoami \
-    -H "authorization: Bearer $text.$(printf %s $text | openssl dgst -sha256 -sign issuer.key | b64url)"
-}
-with_token https://issuer.example notes 600
+// refusedTokens continues TOKENS.md with tokens that the app or the node must refuse.
+const refusedTokens = `
 with_token https://issuer.example other 600
 with_token https://issuer.example notes -600
 with_token https://other.example notes 600`
@@ -96,7 +82,9 @@ cose="/app/receipt?format=cose&transaction_id=$TX"
 concordat call $cose --wait > /dev/null
 curl -sf --cacert workspace/sandbox_common/ca_cert.pem -o receipt.cose "https://127.0.0.1:8000$cose"
 concordat receipt verify receipt.cose --transaction $TX --service-cert workspace/sandbox_common/ca_cert.pem`)
-	page = runBefore(t, page, "## Data modelling", tokens)
+	const afterTokens = "## Data modelling"
+	page = page.Replace(afterTokens, manual.Read(t, "TOKENS.md").Text+"\n"+afterTokens)
+	page = runBefore(t, page, afterTokens, refusedTokens)
 	expectInOrder(t, runPage(t, fakeCheckout(t), page),
 		"same: it wrote", `{"text":"pay the rent","author":"`, "Exception thrown while executing", "exit 1",
 		"does not compile: SyntaxError", "saving 1", "SyntaxError: ", "at put (",

@@ -109,10 +109,10 @@ concordat ledger verify node/ledger --service-cert ca_cert.pem
 concordat backup verify follower --service-cert ca_cert.pem`)
 }
 
-func TestNodeAndRecoverySpecs(t *testing.T) {
+func TestConfigureAndRollbackManuals(t *testing.T) {
 	address := ports.Address(t)
 	shell := shellWithHome(t, t.TempDir(), "CONCORDAT_URL=https://"+address)
-	for _, name := range []string{"spec/node.md", "spec/recovery.md"} {
+	for _, name := range []string{"CONFIGURE.md", "ROLLBACK.md"} {
 		shell.Run(manual.Read(t, name).Replace("127.0.0.1:8000", address))
 	}
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // The only node with the beginning of the ledger is dead. Node 1 has the middle, and never copies.
-// The operator gives the old files to one of the later nodes while it runs, as docs/spec/node.md
+// The operator gives the old files to one of the later nodes while it runs, as docs/RECOVER.md
 // says. Both later nodes complete their copies from these two parts.
 func TestTheLedgerOfADeadNode(t *testing.T) {
 	for name, files := range map[string]func(w *testService, dead *sandbox.Node) string{
