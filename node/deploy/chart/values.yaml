@@ -1,4 +1,4 @@
-# Nodes: 1, 3, 5 or 7. A release refuses a lower number than it has: see docs/DEPLOY.md.
+# Nodes: 1, 3, 5 or 7. A release refuses a lower number than it has: see docs/KUBERNETES.md.
 replicas: 3
 
 # command replaces the image's entry point: [/usr/bin/concordat-node] is a node without the tools.

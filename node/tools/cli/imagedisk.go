@@ -176,7 +176,7 @@ func (r *imageDiskResult) writeText(w io.Writer) {
 func (r *imageDiskResult) writeScript(w io.Writer) {
 	fmt.Fprintf(w, "# wrote %s, with %d MiB, for a machine at %s\n", r.File, r.Size>>20,
 		r.Network.Address.Addr())
-	fmt.Fprintln(w, "# Save these lines, and run them in this folder with `sh -e`. See docs/ENCLAVES.md.")
+	fmt.Fprintln(w, "# Save these lines, and run them in this folder with `sh -e`. See docs/CLOUDS.md.")
 	for _, step := range r.Steps {
 		fmt.Fprintf(w, "\n# %s\n", step.Purpose)
 		for _, command := range step.Commands {

@@ -25,9 +25,9 @@ spec:
     - expression: >-
         variables.replicas >= oldObject.spec.?replicas.orValue(0) ||
         oldObject.metadata.?annotations[?'concordat/shrink-to'].orValue('') == string(variables.replicas)
-      message: 'fewer pods could take the quorum away: see "Scale up or down" in docs/DEPLOY.md'
+      message: 'fewer pods could take the quorum away: see "Scale up or down" in docs/KUBERNETES.md'
     - expression: variables.isScale || object.spec.updateStrategy.type == 'OnDelete'
-      message: 'a rolling update could take the quorum away: see "Restart and upgrade" in docs/DEPLOY.md'
+      message: 'a rolling update could take the quorum away: see "Restart and upgrade" in docs/KUBERNETES.md'
     - expression: >-
         variables.isScale ||
         object.spec.template.metadata.?annotations[?'concordat/config'].hasValue() ||

@@ -40,7 +40,7 @@ func nodeCommands(code *founding.Code) string {
 	case platform.AzureSNP:
 		lines = []string{
 			"concordat image disk data.vhd --for azure --ntp SERVER > create.sh  # only once",
-			"sh -e create.sh  # with the variables from docs/ENCLAVES.md",
+			"sh -e create.sh  # with the variables from docs/CLOUDS.md",
 		}
 	default:
 		lines = []string{processCommand}
