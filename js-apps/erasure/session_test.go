@@ -21,7 +21,8 @@ type testNode struct {
 }
 
 func newTestNode() *testNode {
-	return &testNode{kv.NewMemory(), Keys{Ring: keyring.NewRing(keyring.Secret{1})}, rand.NewChaCha8([32]byte{})}
+	return &testNode{kv.NewMemory(), Keys{Ring: keyring.NewRing(keyring.Secret{1})},
+		rand.NewChaCha8([32]byte{})}
 }
 
 func (n *testNode) Keys(*kv.Tx) (*Keys, ledger.View, error) { return &n.keys, 2, nil }
@@ -31,7 +32,8 @@ func (n *testNode) CommittedID(seqno ledger.Seqno) (ledger.TxID, bool) {
 }
 
 func (n *testNode) begin() *Session {
-	return &Session{Node: n, Tx: n.Begin(), Random: n.random, Now: func() (int64, error) { return 5000, nil }}
+	return &Session{Node: n, Tx: n.Begin(), Random: n.random,
+		Now: func() (int64, error) { return 5000, nil }}
 }
 
 func (n *testNode) apply(s *Session) *Session {

@@ -95,7 +95,8 @@ func FuzzParsers(f *testing.F) {
 			fixture.SlicesEqual(t, ring.Puncture(ring.Punctured()).subtrees, ring.subtrees)
 		}
 		if report, err := ParseReport(input); err == nil {
-			fixture.SlicesEqual(t, fixture.Must(ParseReport(report.Marshal()))(t).Files, report.Files)
+			fixture.SlicesEqual(t, fixture.Must(ParseReport(report.Marshal()))(t).Files,
+				report.Files)
 		}
 	})
 }
@@ -123,7 +124,8 @@ func TestAKeyIsRetainedForItsGracePeriodAndLittleLonger(t *testing.T) {
 				retained = append(retained, all[len(all)-1])
 			}
 			expired := Expired(retained, time.Unix(int64(now), 0))
-			retained = slices.DeleteFunc(retained, func(n Name) bool { return slices.Contains(expired, n) })
+			retained = slices.DeleteFunc(retained,
+				func(n Name) bool { return slices.Contains(expired, n) })
 			fixture.Equal(t, retained[len(retained)-1], all[len(all)-1], "the newest")
 			fixture.Equal(t, len(retained) <= filesPerGrace+2, true, len(retained), "files")
 			for _, erasure := range all[1:] {

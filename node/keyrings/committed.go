@@ -46,7 +46,8 @@ func (c committedState) advance(l Ledger) (next committedState, leaves keyring.S
 	committed := l.Committed().Seqno // before Begin, so that tx has the final rows up to there
 	tx := l.Begin()
 	defer tx.Release()
-	if seqno, _ := tx.Map(keyring.PublicTable).Version([]byte(keyring.RecordKey)); seqno > committed {
+	recordSeqno, _ := tx.Map(keyring.PublicTable).Version([]byte(keyring.RecordKey))
+	if recordSeqno > committed {
 		return c, nil, nil
 	}
 	c.record, _ = keyring.ReadRecord(tx)

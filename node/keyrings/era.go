@@ -65,7 +65,8 @@ func (k *Keeper) beginEra(ctx context.Context, service string, acceptsLoss bool)
 			punctured = keyring.Spans{{To: keyring.Leaves}}.Without(erasure.UnusedLeaves(tx))
 		}
 		punctured = punctured.Union(erasure.MoveStripes(tx, record.Era, k.roundView)...)
-		erasure.AppendPuncture(tx, uint64(now.UnixMilli()), punctured.Without(k.committed.punctured))
+		erasure.AppendPuncture(tx, uint64(now.UnixMilli()),
+			punctured.Without(k.committed.punctured))
 		return err
 	})
 }
@@ -117,5 +118,6 @@ func (k *Keeper) drawKeyring(tx *kv.Tx) (*keyring.File, error) {
 	if !table.Has([]byte(nameKeyRow)) {
 		table.Put([]byte(nameKeyRow), nameKey[:])
 	}
-	return &keyring.File{Name: keyring.Name{ID: keyring.IDOf(fileKey)}, Ring: keyring.NewRing(root)}, nil
+	return &keyring.File{Name: keyring.Name{ID: keyring.IDOf(fileKey)},
+		Ring: keyring.NewRing(root)}, nil
 }

@@ -122,7 +122,8 @@ func (f *folder) write(file sealedFile) error {
 		return errors.Join(err, f.remove(tempName))
 	}
 	// The folder may be new, so its own name must be durable too.
-	if err := f.fs.SyncDir(filepath.Dir(f.dir)); err != nil && !atomicfile.IsDirSyncUnsupported(err) {
+	if err := f.fs.SyncDir(filepath.Dir(f.dir)); err != nil &&
+		!atomicfile.IsDirSyncUnsupported(err) {
 		return err
 	}
 	return f.fs.SyncDir(f.dir)
@@ -131,7 +132,8 @@ func (f *folder) write(file sealedFile) error {
 func (f *folder) removeOthers(current keyring.Name) error {
 	for name := range f.verified {
 		// A later file of this era is from before a restart, and the node will catch up with it.
-		if name.ID != current.ID || name.Era != current.Era || name.Generation < current.Generation {
+		if name.ID != current.ID || name.Era != current.Era ||
+			name.Generation < current.Generation {
 			if err := f.remove(name.String()); err != nil {
 				return err
 			}

@@ -124,7 +124,8 @@ func (h *history) recoverFromBackup() {
 	newest := h.backupFiles[len(h.backupFiles)-1]
 	for _, v := range h.values {
 		e := h.findErasure(v, len(h.log))
-		if e != nil && int(e.id.Seqno) > len(h.backupLog) && e.generation <= newest.name.Generation {
+		if e != nil && int(e.id.Seqno) > len(h.backupLog) &&
+			e.generation <= newest.name.Generation {
 			h.lostErasures[v] = true
 			h.seen["lost erasure"]++
 		}

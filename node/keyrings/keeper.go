@@ -1,7 +1,7 @@
-// Package keyrings keeps the keyring of erasable data on a node (docs/spec/erasure.md). It loads the
-// keyring from the node's folder or from other nodes, punctures it as the ledger says, and replaces
-// its file. On the primary it also makes the keyring, begins an era after a recovery, and records
-// which erasures are complete.
+// Package keyrings keeps the keyring of erasable data on a node (docs/spec/erasure.md). It loads
+// the keyring from the node's folder or from other nodes, punctures it as the ledger says, and
+// replaces its file. On the primary it also makes the keyring, begins an era after a recovery, and
+// records which erasures are complete.
 //
 // No request waits for it: the subjects' rows decide what opens, and a ring that lags only has more
 // keys than it needs.

@@ -18,7 +18,8 @@ const (
 	// pollTimeout is how long a node may be silent in a round. A new connection between sites may
 	// take four seconds.
 	pollTimeout = 5 * time.Second
-	// statusTimeout is the same for a client's request, and statusTTL how long the result is cached.
+	// statusTimeout is the same for a client's request, and statusTTL how long the result is
+	// cached.
 	statusTimeout = 2 * time.Second
 	statusTTL     = 250 * time.Millisecond
 )
@@ -82,7 +83,8 @@ func (k *Keeper) pollNodes(ctx context.Context, ids []string,
 			ctx, timer := silence.WithTimeout(ctx, timeout)
 			defer timer.Stop()
 			var err error
-			if nodes[i], err = k.cfg.Peers.FetchKeyringStatus(ctx, id); err != nil || nodes[i].NodeID != id {
+			if nodes[i], err = k.cfg.Peers.FetchKeyringStatus(ctx, id); err != nil ||
+				nodes[i].NodeID != id {
 				nodes[i] = keyring.NodeStatus{NodeID: id, Silent: true}
 			}
 		})

@@ -60,16 +60,19 @@ type testNode struct {
 
 func newWorld(t *testing.T, seed int) *world {
 	source := rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8)})
-	w := &world{T: t, source: source, random: rand.New(source), now: time.Unix(1_800_000_000, 0), view: 2}
+	w := &world{T: t, source: source, random: rand.New(source), now: time.Unix(1_800_000_000, 0),
+		view: 2}
 	for i := range w.nodes {
 		w.restart(i, simfs.New())
 	}
 	w.write(func(tx *kv.Tx) {
 		for i := range w.nodes {
-			fixture.Check(t, tables.Nodes.Put(tx, strconv.Itoa(i), tables.NodeInfo{Status: tables.NodeTrusted}))
+			fixture.Check(t, tables.Nodes.Put(tx, strconv.Itoa(i),
+				tables.NodeInfo{Status: tables.NodeTrusted}))
 		}
 		for _, id := range []string{"alice", "bob"} {
-			fixture.Check(t, tables.Members.Put(tx, id, tables.MemberInfo{Status: tables.MemberActive}))
+			fixture.Check(t, tables.Members.Put(tx, id,
+				tables.MemberInfo{Status: tables.MemberActive}))
 		}
 	})
 	w.settle()
@@ -88,7 +91,8 @@ func newEnabledWorld(t *testing.T) *world {
 func (w *world) restart(i int, disk *simfs.FS) {
 	n := &testNode{w: w, state: kv.NewMemory(), disk: disk}
 	n.Keeper = New(Config{
-		NodeID: strconv.Itoa(i), FS: disk, Dir: testDir, Peers: n, Random: w.source, Log: fixture.Quiet,
+		NodeID: strconv.Itoa(i), FS: disk, Dir: testDir, Peers: n, Random: w.source,
+		Log:         fixture.Quiet,
 		Ledger:      func() Ledger { return n },
 		OpenService: func() string { return fmt.Sprint("service", w.service) },
 		AgreedNow:   func() (time.Time, error) { return w.now, nil },
@@ -161,7 +165,10 @@ func (w *world) write(f func(*kv.Tx)) *entry {
 }
 
 func (w *world) vote(rule tables.ErasureRule) {
-	w.write(func(tx *kv.Tx) { fixture.Check(w, tables.Config.Put(tx, tables.ServiceConfig{Erasure: &rule})) })
+	w.write(func(tx *kv.Tx) {
+		fixture.Check(w,
+			tables.Config.Put(tx, tables.ServiceConfig{Erasure: &rule}))
+	})
 }
 
 func (n *testNode) Begin() *kv.Tx { return n.state.Begin() }
@@ -285,8 +292,10 @@ func (w *world) storedRings() (rings []*keyring.Ring) {
 	w.Helper()
 	for i, n := range w.nodes {
 		n.disk.SyncedOnly().Files(func(name string, content []byte) {
-			rings = append(rings, fixture.Must(keyring.Open(content, n.committed.secrets.fileKey))(w, name).Ring)
-			fixture.Equal(w, string(content) == string(w.currentFile().content), true, name, "differs")
+			rings = append(rings, fixture.Must(keyring.Open(content,
+				n.committed.secrets.fileKey))(w, name).Ring)
+			fixture.Equal(w, string(content) == string(w.currentFile().content), true, name,
+				"differs")
 		})
 		fixture.Equal(w, len(rings), i+1, "files up to node", i)
 	}

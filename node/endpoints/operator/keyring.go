@@ -64,7 +64,8 @@ func (h *handlers) getKeyringFile(c *frontend.Context, digests *digestCache) err
 				return nil, snapshots.ErrNotFound
 			}
 			reader := bytes.NewReader(content)
-			return &snapshots.File{ReaderAt: reader, Closer: io.NopCloser(reader), Size: reader.Size()}, nil
+			return &snapshots.File{ReaderAt: reader, Closer: io.NopCloser(reader),
+				Size: reader.Size()}, nil
 		},
 	}
 	files.extraHeaders = append(files.extraHeaders, noStore)

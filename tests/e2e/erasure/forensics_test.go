@@ -34,12 +34,13 @@ type seizure struct {
 func seize(t *testing.T, list []*orgs.Org) *seizure {
 	s := &seizure{T: t, salts: map[string][]byte{}}
 	// All temporary folders of a test are side by side, also the members' homes.
-	fixture.Check(t, filepath.WalkDir(filepath.Dir(t.TempDir()), func(path string, e fs.DirEntry, err error) error {
-		if err == nil && e.Type().IsRegular() {
-			s.contents = append(s.contents, fixture.File(t, path))
-		}
-		return err
-	}))
+	fixture.Check(t, filepath.WalkDir(filepath.Dir(t.TempDir()),
+		func(path string, e fs.DirEntry, err error) error {
+			if err == nil && e.Type().IsRegular() {
+				s.contents = append(s.contents, fixture.File(t, path))
+			}
+			return err
+		}))
 	members := map[string]*keys.EncryptionKey{}
 	for _, o := range list {
 		id := service.CertID(t, fixture.File(t, o.Path("member_cert.pem")))
@@ -61,7 +62,8 @@ func (s *seizure) decryptLedger(dir string, members map[string]*keys.EncryptionK
 		}
 	}
 	for _, e := range entries {
-		i := slices.IndexFunc(secrets, func(key *secret.Secret) bool { return fixture.Err(key.Open(e)) == nil })
+		i := slices.IndexFunc(secrets,
+			func(key *secret.Secret) bool { return fixture.Err(key.Open(e)) == nil })
 		if i < 0 {
 			s.Fatalf("the members' keys do not open entry %d", e.Seqno)
 		}
@@ -102,7 +104,8 @@ func (s *seizure) findSeeds(leaf uint64) (path [][]byte) {
 		for _, subtree := range s.subtreesOf(content) {
 			if height := int(subtree[8]); binary.BigEndian.Uint64(subtree)>>height == leaf>>height {
 				for path = [][]byte{subtree[9:]}; height > 0; height-- {
-					path = append(path, hash(path[len(path)-1], []byte{byte(leaf >> (height - 1) & 1)}))
+					path = append(path, hash(path[len(path)-1],
+						[]byte{byte(leaf >> (height - 1) & 1)}))
 				}
 				return path
 			}

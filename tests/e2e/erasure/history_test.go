@@ -68,7 +68,8 @@ func (h *history) clientOf(n *drill.Node) *client.Client {
 }
 
 // send seals or erases for a subject. The caller runs onCommit if the transaction commits.
-func (h *history) send(c *client.Client, subject string, erases bool) (id ledger.TxID, onCommit func()) {
+func (h *history) send(c *client.Client, subject string, erases bool) (id ledger.TxID,
+	onCommit func()) {
 	number := len(h.notes)
 	method, path, text := "PUT", fmt.Sprintf("%s/notes/%d", subject, number), fmt.Sprint("note ", number)
 	h.notes = append(h.notes, note{subject, "unknown"})

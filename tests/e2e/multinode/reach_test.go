@@ -41,7 +41,8 @@ func TestANodeOfAnEarlierReleaseIsReached(t *testing.T) {
 		t.Run(release, func(t *testing.T) {
 			released := fixture.Must(revision.Build(fixture.Root(t), release, "./node/cmd/concordat"))(t)
 			// The service has no app: the usual one needs features that the first release lacks.
-			w := &testService{Service: service.Start(t, service.Options{Nodes: 1, JoinerBinary: released})}
+			w := &testService{Service: service.Start(t,
+				service.Options{Nodes: 1, JoinerBinary: released})}
 			w.Pass(service.Action{Name: "add_virtual_host_data", Args: service.Args{
 				"host_data": fmt.Sprintf("%x", sha256.Sum256(fixture.File(t, released))),
 			}})
