@@ -1,0 +1,272 @@
+package hours
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"concordat/ledger"
+	"concordat/node/tools/follow"
+	"concordat/tests/e2e/founding/orgs"
+	"concordat/tests/fixture"
+	"concordat/tests/robustness/history"
+	"concordat/tests/service"
+	"concordat/tests/wan"
+	"concordat/tests/wan/wantest"
+)
+
+var names = []string{"alice", "bob", "carol", "dave", "erin"}
+
+const (
+	// The processes of the first two organisations are never ended, so that a leak can add up.
+	survivors = 2
+	majority  = 3
+
+	defaultLink = "100mbit,80ms"
+	// smallestBudget lets a node's caches fill in the first hour. Until then they look like leaks.
+	smallestBudget = "GOMEMLIMIT=256MiB"
+)
+
+type organisation struct {
+	*orgs.Org
+	site *wan.Site
+}
+
+type consortium struct {
+	t       *testing.T
+	orgs    []organisation
+	link    wan.Link
+	records records
+	random  *rand.Rand
+	start   time.Time
+	// starts has how often each process should have started by now.
+	starts map[string]int
+}
+
+func (c *consortium) elapsed() time.Duration { return time.Since(c.start) }
+
+func found(t *testing.T, dir records, random *rand.Rand) *consortium {
+	c := &consortium{t: t, records: dir, random: random, starts: map[string]int{}}
+	c.link = fixture.Must(wan.ParseLink(cmp.Or(os.Getenv("LINKS"), defaultLink)))(t)
+	fixture.Check(t, os.MkdirAll(dir.path(processesDir), 0o755))
+	network := wantest.Attached(t)
+	for _, o := range orgs.New(t, names...) {
+		site := wantest.Add(t, network, c.link)
+		o.Address, o.Launch = site.HostPort(8000), site.Start
+		o.Run("concordat init member " + o.Name).Exits(0)
+		c.orgs = append(c.orgs, organisation{o, site})
+	}
+	alice := c.orgs[0]
+	alice.Run("concordat init service ../*/*.card --threshold 3 --address " + alice.Address).Exits(0)
+	c.startUp(alice)
+	for _, o := range c.orgs[1:] {
+		o.Run("concordat join ../alice/service.invitation --yes --address " + o.Address).Exits(0)
+		c.startUp(o)
+	}
+	for _, o := range c.orgs {
+		o.Follower.WaitOutput("the service is open")
+	}
+	// If the run is interrupted, the link leads to a ledger by which it can be judged.
+	fixture.Check(t, os.Symlink(alice.Path("follower/ledger"), dir.path(ledgerDir)))
+	c.deployApp()
+	c.awaitWell(t)
+	return c
+}
+
+// startUp runs `concordat up`, whose log and samples go to the records.
+func (c *consortium) startUp(o organisation) {
+	log := fixture.Must(openToAppend(c.records.path(processesDir, o.Name+".log")))(c.t)
+	c.t.Cleanup(func() { fixture.NoError(c.t, log.Close()) })
+	o.Launch = func(cmd *exec.Cmd) error {
+		cmd.Stdout = io.MultiWriter(cmd.Stdout, log)
+		cmd.Stderr = cmd.Stdout
+		cmd.Env = append(cmd.Env, smallestBudget,
+			recordsEnv+"="+string(c.records), organisationEnv+"="+o.Name)
+		return o.site.Start(cmd)
+	}
+	o.StartUp()
+	o.Launch = o.site.Start
+	for _, role := range roles {
+		c.starts[processName(o.Name, role)]++
+	}
+}
+
+// deployApp also registers a user for each organisation.
+func (c *consortium) deployApp() {
+	alice := c.orgs[0]
+	fixture.Check(c.t, os.CopyFS(alice.Path("../app"), os.DirFS("testdata/app")))
+	alice.Run("concordat gov new set_js_app --app ../app --add-to ../app.json").Exits(0)
+	for _, o := range c.orgs {
+		o.Run("concordat keygen --name user").Exits(0)
+		o.Run("concordat gov new set_user --cert user_cert.pem --add-to ../app.json").Exits(0)
+	}
+	c.pass(c.t, "propose ../app.json")
+}
+
+// runEpisode runs a subtest, so that a failure ends only this episode.
+func (c *consortium) runEpisode(e episode, run func(*testing.T)) {
+	e.Begin = c.elapsed()
+	e.Failed = !c.t.Run(fmt.Sprint(e.Begin.Round(time.Second), " ", e.Name), run)
+	e.End = c.elapsed()
+	fixture.NoError(c.t, c.records.add(episodesFile, e))
+}
+
+// proposals are arguments of `concordat gov new`.
+var proposals = []string{
+	"trigger_snapshot",
+	"trigger_ledger_rekey",
+	"set_js_app --app ../app",
+	"set_all_nodes_certificate_validity --days 90",
+}
+
+func (c *consortium) runVote(proposal string) {
+	c.runEpisode(episode{Name: "members pass " + strings.Fields(proposal)[0]}, func(t *testing.T) {
+		// A deployment must change the app, or nodes would have nothing to compile and to drop.
+		fixture.Write(t, c.orgs[0].Path("../app/src/app.js"),
+			fmt.Sprintf("%s// %s\n", fixture.File(t, "testdata/app/src/app.js"), c.elapsed()))
+		c.pass(t, "new "+proposal)
+	})
+}
+
+var printedProposal = regexp.MustCompile(`(?m)^([0-9a-f]{64}) .*\(transaction ([\d.]+), committed\)`)
+
+// pass has a random majority propose and accept.
+func (c *consortium) pass(t *testing.T, propose string) {
+	line, out := "concordat gov "+propose+" --vote", ""
+	for _, i := range c.random.Perm(len(c.orgs))[:majority] {
+		out = c.orgs[i].On(t).Run(line).Exits(0).Out
+		printed := printedProposal.FindStringSubmatch(out)
+		if printed == nil {
+			t.Fatalf("%s names no committed proposal:\n%s", line, out)
+		}
+		id := fixture.Must(ledger.ParseTxID(printed[2]))(t)
+		for _, o := range c.orgs { // no member types faster than a node replicates
+			node := o.On(t).Client()
+			poll(t, "the node of "+o.Name+" has the ballot", func() error {
+				return node.WaitCommitted(t.Context(), id)
+			})
+		}
+		line = "concordat gov vote " + printed[1]
+	}
+	fixture.Contains(t, out, "Accepted")
+}
+
+const (
+	pollInterval = time.Second
+	// healTimeout covers the minute for which a crashed node waits for its seat.
+	healTimeout = 4 * time.Minute
+)
+
+func poll(t *testing.T, what string, step func() error) {
+	t.Helper()
+	deadline := time.Now().Add(healTimeout)
+	for err := step(); err != nil; err = step() {
+		if time.Now().After(deadline) {
+			t.Fatalf("%s: not in %s: %v", what, healTimeout, err)
+		}
+		time.Sleep(pollInterval)
+	}
+}
+
+// awaitWell waits until no organisation has anything to do.
+func (c *consortium) awaitWell(t *testing.T) {
+	for _, o := range c.orgs {
+		node := o.On(t).Client()
+		poll(t, "the node of "+o.Name+" serves", func() error {
+			a, err := node.Do(t.Context(), "GET", "/node/ready/app", nil, nil)
+			if err != nil {
+				return err
+			}
+			return a.Err()
+		})
+	}
+	for _, o := range c.orgs {
+		poll(t, "the status of "+o.Name+" is well", func() error {
+			r := o.On(t).Run("concordat status")
+			if r.Code != 0 || !strings.Contains(r.Out, "5 of 5 alive") {
+				return fmt.Errorf("it exits with %d:\n%s%s", r.Code, r.Out, r.Errs)
+			}
+			return nil
+		})
+	}
+}
+
+// pids returns the ids that a process has had, the present one last.
+func (c *consortium) pids(t *testing.T, process string) []int {
+	return readLines[int](t, c.records.path(processesDir, process+".pids"))
+}
+
+// checkStarts notices a process that ended by itself, which `up` has started again.
+func (c *consortium) checkStarts(t *testing.T) {
+	for process, want := range c.starts {
+		if got := len(c.pids(t, process)); got != want {
+			t.Errorf("%s has started %d times, want %d", process, got, want)
+			c.starts[process] = got
+		}
+	}
+}
+
+func (c *consortium) findPrimary(t *testing.T) (index int) {
+	poll(t, "a node is the primary", func() error {
+		for i, o := range c.orgs {
+			a, err := o.On(t).Client().Do(t.Context(), "GET", "/node/primary", nil, nil)
+			if err == nil && a.Err() == nil {
+				index = i
+				return nil
+			}
+		}
+		return errors.New("none says so")
+	})
+	return index
+}
+
+// awaitFollowers waits until each follower has all that is committed now.
+func (c *consortium) awaitFollowers(t *testing.T) {
+	var commit struct {
+		ID string `json:"transaction_id"`
+	}
+	primary := c.orgs[c.findPrimary(t)].On(t).Client()
+	fixture.Check(t, primary.GetJSON(t.Context(), "/node/commit", &commit))
+	last := fixture.Must(ledger.ParseTxID(commit.ID))(t)
+	for _, o := range c.orgs {
+		poll(t, fmt.Sprint("the follower of ", o.Name, " remembers ", last), func() error {
+			s, err := follow.MemoryIn(o.Path("follower")).Status()
+			if err != nil {
+				return err
+			}
+			if id, _ := ledger.ParseTxID(s.Remembered); id.Seqno < last.Seqno || len(s.Alerts) > 0 {
+				return fmt.Errorf("it remembers %q, with the alerts %v", s.Remembered, s.Alerts)
+			}
+			return nil
+		})
+	}
+	c.checkStarts(t)
+}
+
+// keepLedger stops all processes, and copies a follower's ledger to the records. That ledger must
+// verify, and the other followers must have the same.
+func (c *consortium) keepLedger() {
+	for _, o := range c.orgs {
+		o.Node.Signal(os.Interrupt)
+	}
+	for _, o := range c.orgs {
+		o.Node.WaitExit()
+	}
+	alice, kept := c.orgs[0], c.records.path(ledgerDir)
+	fixture.Check(c.t, os.Remove(kept))
+	fixture.Check(c.t, os.CopyFS(kept, os.DirFS(alice.Path("follower/ledger"))))
+	service.Verify(c.t, alice.Path("ca_cert.pem"), kept)
+	first := fixture.Must(history.ReadLedger(kept))(c.t)
+	for _, o := range c.orgs[1:] {
+		other := fixture.Must(history.ReadLedger(o.Path("follower/ledger")))(c.t)
+		fixture.NoError(c.t, history.SamePrefix(first, other), o.Name)
+	}
+}

@@ -1,0 +1,69 @@
+package hours
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+type point struct {
+	at    time.Duration
+	value float64
+}
+
+// trend describes a series within a window of time.
+type trend struct {
+	level float64
+	// growth is how much the series rises from the window's beginning to its end.
+	growth float64
+}
+
+const bucketCount = 12
+
+// fitTrend divides a window into buckets, and takes the median of each, which ignores the peaks of
+// a fault. The slope is the median of the slopes between all pairs of buckets (Theil and Sen),
+// which ignores a few unusual buckets, as when a node was the primary for a while.
+func fitTrend(series []point, begin, end time.Duration) (trend, error) {
+	var buckets [bucketCount][]float64
+	for _, p := range series {
+		if p.at >= begin && p.at < end {
+			i := (p.at - begin) * bucketCount / (end - begin)
+			buckets[i] = append(buckets[i], p.value)
+		}
+	}
+	var levels, slopes []float64
+	for i, values := range buckets {
+		if len(values) == 0 {
+			return trend{}, fmt.Errorf("part %d of %d of its time has no samples", i+1, bucketCount)
+		}
+		level := median(values)
+		for j, earlier := range levels {
+			slopes = append(slopes, (level-earlier)/float64(i-j))
+		}
+		levels = append(levels, level)
+	}
+	return trend{median(levels), median(slopes) * bucketCount}, nil
+}
+
+func median(values []float64) float64 {
+	sorted := slices.Sorted(slices.Values(values))
+	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
+}
+
+// tolerance is the growth that counts as noise: an amount, or a share of the level if that is more.
+type tolerance struct{ amount, share float64 }
+
+func (t tolerance) limit(of trend) float64 { return max(t.amount, t.share*of.level) }
+
+// An hour has twenty faults, so one descriptor or goroutine that each leaves behind is too many.
+var tolerances = map[string]tolerance{
+	liveHeap:       {1, 0.05},
+	residentMemory: {4, 0.10},
+	descriptors:    {4, 0},
+	goroutines:     {8, 0},
+	stateFiles:     {1, 0.25},
+	snapshotFiles:  {1, 0.05},
+	otherFiles:     {0.5, 0},
+	otherFileCount: {4, 0},
+	latency:        {10, 0.15},
+}

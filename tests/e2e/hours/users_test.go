@@ -1,0 +1,191 @@
+package hours
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"concordat/ledger/base/retry"
+	"concordat/node/client"
+	"concordat/tests/fixture"
+)
+
+const (
+	// meanPause lies between two calls of a user.
+	meanPause = 700 * time.Millisecond
+	// After so many rounds of all calls a user connects anew, and so returns to its own node.
+	roundsPerClient = 6
+	eventsPerProof  = 4
+	// retainedKeys is how many idempotency keys a service retains.
+	retainedKeys = 100_000
+)
+
+// user calls the app through the client library, and reads its own events.
+type user struct {
+	c       *consortium
+	index   int
+	trusted []byte
+
+	// These belong to the goroutine that calls.
+	client *client.Client
+	random *rand.Rand
+	sent   int
+	swaps  []answer // the committed ones
+
+	// ordered and delivered have the values of committed orders, and of events.
+	ordered, delivered sync.Map
+}
+
+type users struct {
+	all                   []*user
+	stopCalls, stopEvents func()
+}
+
+// connect returns a client of all nodes that begins with that of the user's organisation. Users
+// reach the nodes without a link.
+func (c *consortium) connect(index int) (*client.Client, error) {
+	var urls []string
+	for i := range c.orgs {
+		urls = append(urls, "https://"+c.orgs[(index+i)%len(c.orgs)].Address)
+	}
+	o := c.orgs[index]
+	return client.Connect(urls, o.Path("ca_cert.pem"),
+		client.Certificate(o.Path("user_cert.pem"), o.Path("user_privk.pem")))
+}
+
+// fillIdempotencyKeys ages the service: its state grows until each new key displaces an old one.
+func (c *consortium) fillIdempotencyKeys(count int64) {
+	const writers = 8
+	node := fixture.Must(c.connect(c.findPrimary(c.t)))(c.t)
+	defer node.Close()
+	var sent atomic.Int64
+	var all sync.WaitGroup
+	for i := range writers {
+		all.Go(func() {
+			path := fmt.Sprint("/app/filler/", i)
+			for n := sent.Add(1); n <= count; n = sent.Add(1) {
+				// Do does not wait for the commit. Submit outlasts a busy node and an election.
+				key := fmt.Sprint("filler-", n)
+				a, err := node.Do(c.t.Context(), "POST", path, http.Header{"Idempotency-Key": {key}}, nil)
+				if err != nil || a.Err() != nil {
+					_, err = node.Submit(c.t.Context(), "POST", path, nil)
+				}
+				if err != nil {
+					c.t.Error(key, err)
+					return
+				}
+			}
+		})
+	}
+	all.Wait()
+}
+
+func (c *consortium) startUsers(seed uint64) (list users) {
+	for i, o := range c.orgs {
+		list.all = append(list.all, &user{
+			c: c, index: i, trusted: fixture.File(c.t, o.Path("ca_cert.pem")),
+			random: rand.New(rand.NewPCG(seed, uint64(i+1))),
+		})
+	}
+	start := func(run func(*user, context.Context) error) (stop func()) {
+		return fixture.Background(c.t, func(ctx context.Context) {
+			var all sync.WaitGroup
+			for _, u := range list.all {
+				all.Go(func() { fixture.NoError(c.t, run(u, ctx), "user", u.index) })
+			}
+			all.Wait()
+		})
+	}
+	list.stopEvents, list.stopCalls = start((*user).readEvents), start((*user).keepCalling)
+	return list
+}
+
+// finish ends the calls, and waits for the event of each order.
+func (list users) finish(t *testing.T) {
+	defer list.stopEvents()
+	list.stopCalls()
+	for _, u := range list.all {
+		poll(t, fmt.Sprint("user ", u.index, " has all events"), func() error {
+			for value := range u.ordered.Range {
+				if _, ok := u.delivered.Load(value); !ok {
+					return fmt.Errorf("that of %s is missing", value)
+				}
+			}
+			return nil
+		})
+	}
+}
+
+// keepCalling finishes its round when the context ends, so that it leaves no outcome unknown.
+func (u *user) keepCalling(ctx context.Context) (err error) {
+	for ctx.Err() == nil {
+		if u.client, err = u.c.connect(u.index); err != nil {
+			return err
+		}
+		for round := 0; round < roundsPerClient && ctx.Err() == nil; round++ {
+			for _, call := range calls {
+				u.record(call.name, func(ctx context.Context, a *answer) error {
+					return call.run(u, ctx, a)
+				})
+				_ = retry.Sleep(ctx, time.Duration(u.random.Int64N(int64(2*meanPause))))
+			}
+		}
+		u.client.Close()
+	}
+	return nil
+}
+
+// errWrong marks an answer that no fault excuses.
+var errWrong = errors.New("the answer is wrong")
+
+// callTimeout is the library's default.
+const callTimeout = time.Minute
+
+func (u *user) record(name string, call func(context.Context, *answer) error) {
+	ctx, cancel := context.WithTimeout(u.c.t.Context(), callTimeout)
+	defer cancel()
+	a := answer{Name: name}
+	a.Client, a.Call = u.index, u.c.elapsed()
+	if err := call(ctx, &a); errors.Is(err, errWrong) || errors.Is(err, client.ErrRefused) {
+		a.Wrong = err.Error()
+	} else if err != nil {
+		a.Error = err.Error()
+	}
+	a.End = u.c.elapsed()
+	fixture.NoError(u.c.t, u.c.records.add(answersFile, a))
+}
+
+// readEvents uses one client for the whole run.
+func (u *user) readEvents(ctx context.Context) error {
+	reader, err := u.c.connect(u.index)
+	if err != nil {
+		return err
+	}
+	defer reader.Close()
+	count := 0
+	for e, err := range reader.Events(ctx, "/app/events", "") {
+		if ctx.Err() != nil {
+			return nil
+		}
+		var value string
+		if err != nil || json.Unmarshal(e.Value, &value) != nil {
+			return fmt.Errorf("the events end with %q: %w", e.Value, err)
+		}
+		u.record(event, func(ctx context.Context, a *answer) error {
+			if a.Got = value; count%eventsPerProof != 0 {
+				return nil
+			}
+			return u.proveEvent(ctx, reader, e, a)
+		})
+		u.delivered.Store(value, true)
+		count++
+	}
+	return errors.New("the events have ended")
+}

@@ -1,0 +1,191 @@
+package hours
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// minTrendDuration is the shortest run whose trends count. In the first hour caches fill.
+const minTrendDuration = 2 * time.Hour
+
+type verdict struct{ figures, failures []string }
+
+func (v *verdict) report(format string, args ...any) {
+	v.figures = append(v.figures, fmt.Sprintf(format, args...))
+}
+
+func (v *verdict) fail(format string, args ...any) {
+	v.failures = append(v.failures, "FAILED: "+fmt.Sprintf(format, args...))
+}
+
+func (v *verdict) String() string {
+	return strings.Join(v.figures, "\n") + "\n" + cmp.Or(strings.Join(v.failures, "\n"), "PASSED") + "\n"
+}
+
+func judge(r *recording) *verdict {
+	v := new(verdict)
+	v.report("seed %d, links of %v Mbit/s and %s, %d transactions",
+		r.Seed, r.Link.Mbit, r.Link.RoundTrip, r.ledger.Last())
+	v.judgeEpisodes(r.episodes)
+	v.judgeCalls(r)
+	if err := checkAgreement(r.answers, r.ledger); err != nil {
+		v.fail("%v", err)
+	}
+	v.judgeRecurringJob(r)
+	v.judgeSeries(r)
+	return v
+}
+
+func (v *verdict) judgeEpisodes(episodes []episode) {
+	count, longest := map[string]int{}, map[string]time.Duration{}
+	for _, e := range episodes {
+		count[e.Name]++
+		longest[e.Name] = max(longest[e.Name], e.End-e.Begin)
+		if e.Failed {
+			v.fail("%s, at %s: the test's log says why", e.Name, e.Begin.Round(time.Second))
+		}
+	}
+	if count[wholeRun] == 0 {
+		v.fail("the run did not reach its end")
+	}
+	delete(count, wholeRun)
+	v.report("\n%-50s %6s %10s", "episode", "count", "longest, s")
+	for _, name := range slices.Sorted(maps.Keys(count)) {
+		v.report("%-50s %6d %10.0f", name, count[name], longest[name].Seconds())
+	}
+}
+
+func (r *recording) isDuringFault(a answer) bool {
+	return slices.ContainsFunc(r.episodes, func(e episode) bool {
+		return e.IsFault && a.Call < e.End && a.End > e.Begin
+	})
+}
+
+func answerNames() []string {
+	list := []string{event}
+	for _, call := range calls {
+		list = append(list, call.name)
+	}
+	return list
+}
+
+// judgeCalls allows a call to go unanswered only during a fault.
+func (v *verdict) judgeCalls(r *recording) {
+	answered, unanswered := map[string]int{}, map[string]int{}
+	longest := map[string]time.Duration{}
+	for _, a := range r.answers {
+		longest[a.Name] = max(longest[a.Name], a.End-a.Call)
+		switch {
+		case a.Wrong != "", a.Error != "" && !r.isDuringFault(a):
+			v.fail("%s of user %d, at %s: %s", a.Name, a.Client, a.Call.Round(time.Second), a.Wrong+a.Error)
+		case a.Error != "":
+			unanswered[a.Name]++
+		default:
+			answered[a.Name]++
+		}
+	}
+	v.report("\n%-20s %10s %20s %12s", "call", "answered", "failed in a fault", "longest, s")
+	for _, name := range answerNames() {
+		v.report("%-20s %10d %20d %12.1f", name, answered[name], unanswered[name], longest[name].Seconds())
+		if answered[name] == 0 {
+			v.fail("no %s succeeded", name)
+		}
+	}
+}
+
+// judgeRecurringJob notices a job that stopped recurring, which leaves no gap between its runs.
+func (v *verdict) judgeRecurringJob(r *recording) {
+	runs := 0
+	for _, change := range r.ledger.Changes {
+		if change.Key == minuteRegister {
+			runs++
+		}
+	}
+	if runs < int(r.Duration.Minutes()) {
+		v.fail("the job of each minute ran %d times in %s", runs, r.Duration)
+	}
+}
+
+type seriesName struct{ of, measure string }
+
+// judgedSeries lists what must not grow. A restart empties a node's memory and its state folder,
+// so those count only for the survivors.
+func judgedSeries() (list []seriesName) {
+	for _, measure := range []string{liveHeap, residentMemory, descriptors, goroutines} {
+		for _, role := range roles {
+			for _, name := range names[:survivors] {
+				list = append(list, seriesName{processName(name, role), measure})
+			}
+		}
+	}
+	for _, name := range names[:survivors] {
+		list = append(list, seriesName{name, stateFiles})
+	}
+	for _, measure := range []string{snapshotFiles, otherFiles, otherFileCount} {
+		for _, name := range names {
+			list = append(list, seriesName{name, measure})
+		}
+	}
+	for _, name := range answerNames() {
+		list = append(list, seriesName{name, latency})
+	}
+	return list
+}
+
+// collectSeries counts the latency of an event from the call that ordered its job.
+func (r *recording) collectSeries() map[seriesName][]point {
+	series := map[seriesName][]point{}
+	for _, s := range r.samples {
+		for measure, value := range s.Values {
+			name := seriesName{s.Of, measure}
+			series[name] = append(series[name], point{s.At.Sub(r.Start), value})
+		}
+	}
+	orderedAt := map[string]time.Duration{}
+	for _, a := range r.answers {
+		if a.Name == order {
+			orderedAt[a.Value] = a.Call
+		}
+	}
+	for _, a := range r.answers {
+		name, took := seriesName{a.Name, latency}, a.End-a.Call
+		if a.Name == event {
+			took = a.Call - orderedAt[a.Got]
+		}
+		series[name] = append(series[name], point{a.Call, took.Seconds() * 1000})
+	}
+	return series
+}
+
+func (v *verdict) judgeSeries(r *recording) {
+	series := r.collectSeries()
+	if r.Duration < minTrendDuration {
+		v.report("\nA run of less than %s has no verdict on trends.", minTrendDuration)
+		for _, name := range judgedSeries() {
+			if len(series[name]) == 0 {
+				v.fail("%s, %s: there are no samples", name.of, name.measure)
+			}
+		}
+		return
+	}
+	v.report("\n%-40s %9s %9s %9s", "in the second half", "level", "growth", "limit")
+	for _, name := range judgedSeries() {
+		t, err := fitTrend(series[name], r.Duration/2, r.Duration)
+		limit := tolerances[name.measure].limit(t)
+		v.report("%-19s %-20s %9.2f %+9.2f %9.2f", name.of, name.measure, t.level, t.growth, limit)
+		if err != nil {
+			v.fail("%s, %s: %v", name.of, name.measure, err)
+		} else if t.growth > limit {
+			v.fail("%s, %s: it grows by %.2f, and may by %.2f", name.of, name.measure, t.growth, limit)
+		}
+	}
+	for _, name := range []seriesName{{names[0], ledgerFiles}, {machine, loadAverage}} {
+		if t, err := fitTrend(series[name], r.Duration/2, r.Duration); err == nil {
+			v.report("%-19s %-20s %9.2f %+9.2f", name.of, name.measure, t.level, t.growth)
+		}
+	}
+}
