@@ -45,6 +45,18 @@ func TestOwnDirectory(t *testing.T) {
 	}
 }
 
+// Each restart finds such a file, and a warning asks for the operator's attention.
+func TestAFileThatWasNotCompleteCausesNoWarning(t *testing.T) {
+	m := newMember(t, 7, 100)
+	j := newJoiner(t, m)
+	j.copyFrom(t, m)
+	first := filepath.Join(j.dir, firstChunk(t, j.dir))
+	fixture.Check(t, os.Rename(first, filepath.Join(j.dir, "ledger_1")))
+	j.run(t, m)
+	fixture.Contains(t, j.log.String(), "it was not complete")
+	fixture.Equal(t, strings.Contains(j.log.String(), "WARN"), false, j.log)
+}
+
 func firstChunk(t *testing.T, dir string) string {
 	t.Helper()
 	d, err := chunk.OpenDir(dir)

@@ -82,6 +82,9 @@ type dirScanner struct {
 // errNotReusable ends the walk, because this file and all later ones cannot stay.
 var errNotReusable = errors.New("this file cannot stay as it is")
 
+// errIncomplete is no fault: each node that stops leaves an open file.
+var errIncomplete = fmt.Errorf("%w: it was not complete", errNotReusable)
+
 // scanFiles reads the files. The error is not about them, so they must stay where they are.
 func (s *dirScanner) scanFiles(ctx context.Context) error {
 	s.why, s.origin = map[string]string{}, s.check.Origin()
@@ -136,7 +139,7 @@ func (s *dirScanner) beginFile(next chunk.Info, raw []byte) error {
 	}
 	s.info, s.positions, s.end, s.endsChunk, s.badBoundary = next, nil, 0, false, false
 	if !next.Committed || next.Name.Recovery {
-		return fmt.Errorf("%w: it was not complete", errNotReusable)
+		return errIncomplete
 	}
 	return nil
 }

@@ -66,11 +66,12 @@ func quarantineFiles(dir string, retained []chunk.Info, why map[string]string,
 }
 
 // logQuarantined warns only of a file with a fault, or one that does not belong here. A ledger file
-// without one is left over, as after a recovery; a damaged file before it has its own warning.
+// without one was still open, or is left over, as after a recovery; a damaged file before it has
+// its own warning.
 func logQuarantined(log *slog.Logger, name, folder, fault string) {
-	if _, isLedger := chunk.ParseName(name); isLedger && fault == "" {
-		log.Info("catch-up: set aside", "file", name, "folder", folder, "because",
-			"it does not continue the files in use; the service's ledger takes its place")
+	if _, isLedger := chunk.ParseName(name); isLedger && (fault == "" || fault == errIncomplete.Error()) {
+		log.Info("catch-up: set aside", "file", name, "folder", folder, "because", cmp.Or(fault,
+			"it does not continue the files in use; the service's ledger takes its place"))
 		return
 	}
 	log.Warn("catch-up: set aside", "file", name, "folder", folder,
