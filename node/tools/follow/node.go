@@ -73,6 +73,17 @@ func (l *nodeConn) close() {
 	l.writer.Close()
 }
 
+// retryAfterElection repeats a read once on a new connection if the node has ended the session, as
+// it does after each election. That is no fault of the node, and what is committed stays so.
+func retryAfterElection[T any](conn *nodeConn, read func() (T, error)) (T, error) {
+	result, err := read()
+	if e, ok := errors.AsType[*client.ServiceError](err); ok && e.Code == "SessionConsistencyLost" {
+		conn.close() // the idle connections began in the old view too
+		return read()
+	}
+	return result, err
+}
+
 func (n *Node) String() string { return n.url }
 
 // Close ends idle connections.
@@ -105,7 +116,7 @@ func (n *Node) Claim(ctx context.Context) (Claim, error) {
 }
 
 func (l *nodeConn) fetchClaim(ctx context.Context) (Claim, error) {
-	commit, err := l.Committed(ctx)
+	commit, err := retryAfterElection(l, func() (ledger.TxID, error) { return l.Committed(ctx) })
 	if err != nil {
 		return Claim{}, err
 	}
@@ -155,13 +166,16 @@ func lacksQuorum(s Source) bool {
 
 // Entries implements Source.
 func (n *Node) Entries(ctx context.Context, from ledger.Seqno, maxEntry int) ([]byte, error) {
-	return n.conn.Load().Entries(ctx, from, maxEntry)
+	return n.resume(ctx, new(backup.Transfer), from, maxEntry)
 }
 
 // resume implements resumableSource.
 func (n *Node) resume(ctx context.Context, t *backup.Transfer, from ledger.Seqno,
 	maxEntry int) ([]byte, error) {
-	return n.conn.Load().Resume(ctx, t, from, maxEntry)
+	conn := n.conn.Load()
+	return retryAfterElection(conn, func() ([]byte, error) {
+		return conn.Resume(ctx, t, from, maxEntry)
+	})
 }
 
 func (n *Node) edges(ctx context.Context) merkle.Edges { return n.conn.Load().Client.Edges(ctx) }
