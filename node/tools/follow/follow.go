@@ -119,6 +119,7 @@ type Follower struct {
 	retrying  atomic.Int32                 // goroutines that wait in waitToRetry
 
 	allSources      atomic.Pointer[[]*trackedSource] // with the learnt ones; written by Run
+	addresses       atomic.Pointer[nodeAddresses]    // the cache of readAddresses
 	sourcesOutdated atomic.Bool
 	readsOthers     bool // Run has logged that it left the own node
 

@@ -36,10 +36,7 @@ func seatURLs(tx *kv.Tx) (urls []string) {
 	return slices.Compact(urls[:min(len(urls), seeds.MaxNodes)])
 }
 
-func (f *Follower) readSeatURLs() (urls []string) {
-	f.State(func(tx *kv.Tx) { urls = seatURLs(tx) })
-	return urls
-}
+func (f *Follower) readSeatURLs() []string { return slices.Clone(f.readAddresses().seats) }
 
 // retiredNodes returns the addresses of the nodes whose retirement is complete, by their ids.
 func retiredNodes(tx *kv.Tx) map[string]string {
@@ -53,11 +50,8 @@ func retiredNodes(tx *kv.Tx) map[string]string {
 }
 
 // isAtRetiredAddress reports whether the copy has a retired node at the address of a source.
-func (f *Follower) isAtRetiredAddress(s *trackedSource) (found bool) {
-	f.State(func(tx *kv.Tx) {
-		found = slices.Contains(slices.Collect(maps.Values(retiredNodes(tx))), s.String())
-	})
-	return found
+func (f *Follower) isAtRetiredAddress(s *trackedSource) bool {
+	return slices.Contains(slices.Collect(maps.Values(f.readAddresses().retired)), s.String())
 }
 
 // isAbandoned reports whether a source has no seat, and no node of the service either, or a retired

@@ -36,7 +36,7 @@ func (f *Follower) readOwnInterfaces() (list []ownnode.Interface) {
 		list = ownnode.InFolder(dir)
 	}
 	if f.Head() != nil {
-		f.State(func(tx *kv.Tx) { list = append(list, f.readOwnSeats(tx)...) })
+		list = append(list, f.readAddresses().own...)
 	}
 	return list
 }

@@ -127,9 +127,10 @@ func (r *statusReporter) observeTables(p *Progress, s *Status) (observed *alert.
 		observed = alert.Observe(tx, r.memberID(), evidence)
 		observed.AddConsent(tx, r.memberID(), r.opts.Operator, evidence)
 		row, _, _ := tables.MemberRoots.Get(tx, r.memberID()) // the audit reports a bad row
-		s.Recorded, s.NodeURLs = row.Seqno, trustedNodeURLs(tx)
-		s.SeatURLs, s.OwnNodes = seatURLs(tx), r.follower.readOwnSeats(tx)
+		s.Recorded = row.Seqno
 	})
+	addresses := r.follower.readAddresses()
+	s.NodeURLs, s.SeatURLs, s.OwnNodes = addresses.trusted, addresses.seats, addresses.own
 	if err != nil { // the next observation reads the same transactions again
 		observed.Nodes = alert.Nodes{}
 	}
