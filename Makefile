@@ -38,7 +38,7 @@ CHECKS     := needs-cgo --background lint unit-long race-quick --wait
 WAITING    := years sites e2e slow robustness planted
 COMPUTING  := mutations-virtual spin lint-modules lint-scripts onnx-bits vuln fuzz-quick onnx-cases \
               machine-firmware
-ALONE      := race-rest mutations-timed floods engine
+ALONE      := race-rest mutations-timed floods engine hours
 LANE_1     := browser deploy machine
 LANE_2     := node-size compat race-service models interop openapi npm clients libraries onnx oracle alerts
 
@@ -157,6 +157,9 @@ e2e: need-go ## the other end-to-end tests, and those of the tests' own tools
 years: need-go ## a consortium's life by the manual, with a power cut after each event: FOUNDER=0.4.0, 0.3.0 or 0.2.0 begins with that release, FIVE=1 has five nodes for a while, LINKS=100mbit,80ms runs it over slow links
 	$(GOTEST) ./tests/e2e/years -founder $(or $(FOUNDER),today) -five=$(or $(FIVE),0) -count=1 -v -timeout 30m
 
+hours: need-go ## five organisations over slow links, under load, faults and votes (needs root): DURATION=2h also judges trends, SEED=N draws other faults, RECORDS=DIR keeps the records
+	$(GOTEST) ./tests/e2e/hours -duration $(or $(DURATION),0) -seed $(or $(SEED),1) -records "$(abspath $(RECORDS))" -count=1 -v -timeout $(if $(DURATION),0,30m)
+
 sites: need-go ## each byte crosses each slow link once: large writes, a backup that catches up, small writes beside state (needs root)
 	$(GOTEST) -count=1 -timeout 30m $$(bash tests/run/test-packages sites)
 
@@ -227,6 +230,7 @@ soak: storms powercuts damage ## what is run now and then, hours: 5000 simulatio
 	$(GOTEST) ./tests/sim -run TestSeeds -long -count=1 -v -timeout 5h
 	$(GOTEST) ./tests/robustness -processes -run 'TestDeaths$$' -deaths 30m -count=1 -v -timeout 1h $(ROBUSTNESS_ARGS)
 	$(GOTEST) ./tests/e2e/moves -long -count=1 -v
+	now=$$(date +%s); $(MAKE) hours DURATION=2h SEED=$$now RECORDS=.cache/hours/$$now
 	$(MAKE) years FOUNDER=0.4.0
 	$(MAKE) years FOUNDER=0.3.0
 	$(MAKE) years FOUNDER=0.2.0

@@ -77,7 +77,7 @@ func found(t *testing.T, dir records, random *rand.Rand) *consortium {
 	// If the run is interrupted, the link leads to a ledger by which it can be judged.
 	fixture.Check(t, os.Symlink(alice.Path("follower/ledger"), dir.path(ledgerDir)))
 	c.deployApp()
-	c.awaitWell(t)
+	c.awaitWell(t, alice)
 	return c
 }
 
@@ -176,8 +176,8 @@ func poll(t *testing.T, what string, step func() error) {
 	}
 }
 
-// awaitWell waits until no organisation has anything to do.
-func (c *consortium) awaitWell(t *testing.T) {
+// awaitWell waits until all nodes serve, and some organisations have nothing to do.
+func (c *consortium) awaitWell(t *testing.T, asking ...organisation) {
 	for _, o := range c.orgs {
 		node := o.On(t).Client()
 		poll(t, "the node of "+o.Name+" serves", func() error {
@@ -188,7 +188,7 @@ func (c *consortium) awaitWell(t *testing.T) {
 			return a.Err()
 		})
 	}
-	for _, o := range c.orgs {
+	for _, o := range asking {
 		poll(t, "the status of "+o.Name+" is well", func() error {
 			r := o.On(t).Run("concordat status")
 			if r.Code != 0 || !strings.Contains(r.Out, "5 of 5 alive") {

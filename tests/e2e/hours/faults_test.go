@@ -48,15 +48,19 @@ func noSurvivor(primary, random int) int {
 	return survivors + random%(len(names)-survivors)
 }
 
-func (c *consortium) runFault(f fault, duration time.Duration) {
+func (c *consortium) runFault(f fault, lasts time.Duration) {
 	random := c.random.Int()
 	c.runEpisode(episode{Name: f.name, IsFault: true}, func(t *testing.T) {
 		primary := c.findPrimary(t)
 		o := c.orgs[f.choose(primary, random)]
 		t.Logf("%s: the victim is %s, and the primary is at %s",
 			time.Now().Format(time.TimeOnly), o.Name, names[primary])
-		f.inject(victim{o, c, t, duration})
-		c.awaitWell(t)
+		f.inject(victim{o, c, t, lasts})
+		if *duration > 0 {
+			c.awaitWell(t, c.orgs...)
+		} else {
+			c.awaitWell(t, o)
+		}
 		c.checkStarts(t)
 	})
 }

@@ -39,6 +39,8 @@ const (
 	ledgerFiles    = "ledger, MB"
 	stateFiles     = "state, MB"
 	snapshotFiles  = "snapshots, MB"
+	followerState  = "follower's state, MB"
+	setAsideFiles  = "set aside, MB"
 	otherFiles     = "other files, MB"
 	otherFileCount = "other files"
 	loadAverage    = "load average"
@@ -133,7 +135,7 @@ func (c *consortium) sampleMachine(ctx context.Context) {
 }
 
 func measureFolder(folder fs.FS) (map[string]float64, error) {
-	values := map[string]float64{stateFiles: 0, snapshotFiles: 0}
+	values := map[string]float64{stateFiles: 0, snapshotFiles: 0, followerState: 0, setAsideFiles: 0}
 	return values, fs.WalkDir(folder, ".", func(path string, e fs.DirEntry, err error) error {
 		var info fs.FileInfo
 		if err == nil {
@@ -156,8 +158,13 @@ func measureFolder(folder fs.FS) (map[string]float64, error) {
 func measureOfFile(path string) string {
 	switch {
 	case strings.HasPrefix(path, "node/ledger/ledger_"),
-		strings.HasPrefix(path, "follower/ledger/ledger_"):
+		strings.HasPrefix(path, "follower/ledger/ledger_"),
+		path == "follower/follow/index": // it has a record for each batch of the ledger
 		return ledgerFiles
+	case strings.HasPrefix(path, "node/ledger/set-aside/"):
+		return setAsideFiles
+	case path == "follower/follow/state":
+		return followerState
 	case strings.HasPrefix(path, "node/state/"):
 		return stateFiles
 	case strings.HasPrefix(path, "node/snapshots/"):

@@ -63,6 +63,7 @@ var tolerances = map[string]tolerance{
 	goroutines:     {8, 0},
 	stateFiles:     {1, 0.25},
 	snapshotFiles:  {1, 0.05},
+	followerState:  {2.5, 0}, // it collects 2 MiB of Merkle leaves, and then drops as many
 	otherFiles:     {0.5, 0},
 	otherFileCount: {4, 0},
 	latency:        {10, 0.15},

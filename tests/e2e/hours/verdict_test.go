@@ -125,13 +125,23 @@ func judgedSeries() (list []seriesName) {
 	for _, name := range names[:survivors] {
 		list = append(list, seriesName{name, stateFiles})
 	}
-	for _, measure := range []string{snapshotFiles, otherFiles, otherFileCount} {
+	for _, measure := range []string{snapshotFiles, followerState, otherFiles, otherFileCount} {
 		for _, name := range names {
 			list = append(list, seriesName{name, measure})
 		}
 	}
 	for _, name := range answerNames() {
 		list = append(list, seriesName{name, latency})
+	}
+	return list
+}
+
+// reportedSeries lists what may grow. After a crash, a node keeps a file with entries that were
+// never committed, for its operator.
+func reportedSeries() []seriesName {
+	list := []seriesName{{machine, loadAverage}, {names[0], ledgerFiles}}
+	for _, name := range names[survivors:] {
+		list = append(list, seriesName{name, setAsideFiles})
 	}
 	return list
 }
@@ -183,7 +193,7 @@ func (v *verdict) judgeSeries(r *recording) {
 			v.fail("%s, %s: it grows by %.2f, and may by %.2f", name.of, name.measure, t.growth, limit)
 		}
 	}
-	for _, name := range []seriesName{{names[0], ledgerFiles}, {machine, loadAverage}} {
+	for _, name := range reportedSeries() {
 		if t, err := fitTrend(series[name], r.Duration/2, r.Duration); err == nil {
 			v.report("%-19s %-20s %9.2f %+9.2f", name.of, name.measure, t.level, t.growth)
 		}

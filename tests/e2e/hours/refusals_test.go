@@ -1,0 +1,178 @@
+package hours
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/fstest"
+	"time"
+
+	"concordat/ledger"
+	"concordat/tests/fixture"
+	"concordat/tests/robustness/history"
+)
+
+func TestTheTrendRuleRefusesLeaksAndAcceptsNoise(t *testing.T) {
+	during := func(is bool, value int) int {
+		if is {
+			return value
+		}
+		return 0
+	}
+	for name, c := range map[string]struct {
+		extra  func(minute int) int
+		isLeak bool
+	}{
+		"noise alone":              {func(int) int { return 0 }, false},
+		"growth in the first hour": {func(m int) int { return min(m, 60) }, false},
+		"a peak at each fault":     {func(m int) int { return during(m%5 == 0, 10*m) }, false},
+		"a sawtooth":               {func(m int) int { return m % 10 * 3 }, false},
+		"the primary at the end":   {func(m int) int { return during(m >= 110, 30) }, false},
+		"a decline":                {func(m int) int { return -m }, false},
+		"a steady leak":            {func(m int) int { return m }, true},
+		"one for each fault":       {func(m int) int { return m / 3 }, true},
+		"a leak below a sawtooth":  {func(m int) int { return m/3 + m%10*3 }, true},
+		"a leak that begins late":  {func(m int) int { return max(m-90, 0) }, true},
+		"a leak and an early peak": {func(m int) int { return m/3 + during(m < 65, 500) }, true},
+	} {
+		for seed := range uint64(50) {
+			random := rand.New(rand.NewPCG(seed, 0))
+			var series []point
+			for at := time.Duration(0); at < 2*time.Hour; at += sampleInterval {
+				value := float64(150+c.extra(int(at.Minutes()))) + 3*random.NormFloat64()
+				series = append(series, point{at, value})
+			}
+			got := fixture.Must(fitTrend(series, time.Hour, 2*time.Hour))(t)
+			fixture.Equal(t, got.growth > tolerances[goroutines].limit(got), c.isLeak, name, seed, got)
+		}
+	}
+}
+
+func tx(seqno ledger.Seqno) ledger.TxID { return ledger.TxID{View: 2, Seqno: seqno} }
+
+// soundRecording has two hours of level samples, with each kind of answer in each minute.
+func soundRecording() *recording {
+	r := &recording{
+		plan: plan{Duration: 2 * time.Hour}, ledger: new(history.Ledger),
+		episodes: []episode{{Name: "a fault", End: time.Minute, IsFault: true}, {Name: wholeRun}},
+	}
+	commit := func(key, value string) ledger.TxID {
+		id := tx(r.ledger.Last() + 1)
+		r.ledger.IDs = append(r.ledger.IDs, id)
+		r.ledger.Changes = append(r.ledger.Changes, history.Change{ID: id, Key: key, Value: value})
+		return id
+	}
+	for minute := range 120 {
+		at, value := time.Duration(minute)*time.Minute, strconv.Itoa(minute)
+		for _, name := range judgedSeries() {
+			if name.measure != latency {
+				r.samples = append(r.samples,
+					sample{At: r.Start.Add(at), Of: name.of, Values: map[string]float64{name.measure: 20}})
+			}
+		}
+		add := func(name string, id ledger.TxID, op history.Op) {
+			at += time.Second
+			op.Call, op.Answer, op.Return = at, at+1, at+1
+			r.answers = append(r.answers, answer{Name: name, Op: op, Tx: id, End: at + 1})
+		}
+		const key = orderedPrefix + "0"
+		ordered := commit(key, value)
+		add(order, ordered, history.Op{Kind: history.Write, Key: key, Value: value, Outcome: history.Committed})
+		add(event, commit(deliveredPrefix+"0", value), history.Op{Got: value})
+		commit(minuteRegister, value)
+		for _, call := range calls {
+			if call.name != order {
+				add(call.name, ordered, history.Op{Kind: history.ReadLatest, Key: key, Got: value})
+			}
+		}
+	}
+	return r
+}
+
+// last returns the last answer with a name.
+func (r *recording) last(name string) *answer {
+	for i, a := range slices.Backward(r.answers) {
+		if a.Name == name {
+			return &r.answers[i]
+		}
+	}
+	return nil
+}
+
+func (r *recording) dropChange(key, value string) {
+	r.ledger.Changes = slices.DeleteFunc(r.ledger.Changes, func(c history.Change) bool {
+		return c.Key == key && c.Value == value
+	})
+}
+
+func TestTheVerdictAcceptsASoundRun(t *testing.T) {
+	r := soundRecording()
+	r.answers = append(r.answers, answer{Name: "swap", Op: history.Op{Error: "in a fault"}, End: 1})
+	fixture.SlicesEqual(t, judge(r).failures, nil)
+}
+
+func TestTheVerdictRefuses(t *testing.T) {
+	for want, spoil := range map[string]func(*recording){
+		"was reported Committed; the ledger has": func(r *recording) { r.dropChange("ordered-0", "7") },
+		"was reported Invalid":                   func(r *recording) { r.last(order).Outcome = history.Invalid },
+		"which no client sent":                   func(r *recording) { r.ledger.Changes[0].Value = "invented" },
+		"not linearizable":                       func(r *recording) { r.last("linearizable read").Got = "7" },
+		`the ledger says "0"`:                    func(r *recording) { r.last(staleRead).Tx = tx(1) },
+		`the ledger says "1"`:                    func(r *recording) { r.last(provedRead).Tx = tx(4) },
+		"2.999 was reported Committed": func(r *recording) {
+			*r.last("old receipt") = answer{Op: history.Op{Outcome: history.Committed}, Tx: tx(999)}
+		},
+		"and its retry with":  func(r *recording) { r.last(order).Replay = &history.Replay{ID: tx(1)} },
+		"scheduled never ran": func(r *recording) { r.dropChange("delivered-0", "7") },
+		"for which no job waited": func(r *recording) {
+			r.ledger.Changes = append(r.ledger.Changes, r.ledger.Changes[1])
+		},
+		"never arrived":              func(r *recording) { r.last(event).Name = "" },
+		"came in place of":           func(r *recording) { r.last(event).Got = "118" },
+		"no transaction emitted":     func(r *recording) { r.last(event).Client = 1 },
+		"the proof of the event":     func(r *recording) { r.last(event).Tx = tx(2) },
+		"minute 8 after that of 6":   func(r *recording) { r.dropChange(minuteRegister, "7") },
+		"ran 119 times":              func(r *recording) { r.dropChange(minuteRegister, "119") },
+		"a bad proof in a fault":     func(r *recording) { r.answers[0].Wrong = "a bad proof in a fault" },
+		"a timeout without a fault":  func(r *recording) { r.last("swap").Error = "a timeout without a fault" },
+		"no range succeeded":         func(r *recording) { r.answers = r.answers[:2] },
+		"a fault, at 0s":             func(r *recording) { r.episodes[0].Failed = true },
+		"did not reach its end":      func(r *recording) { r.episodes = r.episodes[:1] },
+		"of its time has no samples": func(r *recording) { r.samples = r.samples[:len(r.samples)*9/10] },
+		"there are no samples":       func(r *recording) { r.Duration, r.samples = 0, nil },
+	} {
+		r := soundRecording()
+		spoil(r)
+		fixture.Contains(t, strings.Join(judge(r).failures, "\n"), want)
+	}
+}
+
+func TestTheVerdictRefusesGrowthInEachSeries(t *testing.T) {
+	r := soundRecording()
+	for _, s := range r.samples {
+		for measure := range s.Values {
+			s.Values[measure] += 20 * s.At.Sub(r.Start).Hours()
+		}
+	}
+	for i, a := range r.answers {
+		r.answers[i].End += a.Call / 1000
+		if a.Name == event {
+			r.answers[i].Call += a.Call / 1000
+		}
+	}
+	failures := strings.Join(judge(r).failures, "\n")
+	for _, name := range judgedSeries() {
+		fixture.Contains(t, failures, name.of+", "+name.measure+": it grows by")
+	}
+}
+
+func TestAStrayFileDoesNotCountAsTheLedger(t *testing.T) {
+	file := &fstest.MapFile{Data: make([]byte, 1e6)}
+	got := fixture.Must(measureFolder(fstest.MapFS{
+		"node/ledger/ledger_1": file, "follower/ledger/ledger_1": file,
+		"node/ledger/prefetched/ledger_1": file, "follower/aside/ledger_1": file, "node/stray": file,
+	}))(t)
+	fixture.SlicesEqual(t, []float64{got[ledgerFiles], got[otherFiles], got[otherFileCount]}, []float64{2, 3, 3})
+}
