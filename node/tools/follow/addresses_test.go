@@ -47,7 +47,9 @@ func TestAddressesAreParsedOnlyAfterAChange(t *testing.T) {
 	}
 	fixture.SlicesEqual(t, f.readSeatURLs(), []string{first})
 
-	commit(func(tx *kv.Tx) error { return tables.Nodes.Put(tx, s.Node.ID(), rowAt("127.0.0.1:2")) }, second)
+	commit(func(tx *kv.Tx) error {
+		return tables.Nodes.Put(tx, s.Node.ID(), rowAt("127.0.0.1:2"))
+	}, second)
 	commit(func(tx *kv.Tx) error {
 		row := rowAt("127.0.0.1:3")
 		row.NodeToNodeInterface = jsondoc.Opaque(`{"published_address":"127.0.0.1:4"}`)

@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
@@ -104,8 +103,10 @@ func (c *consortium) runLongForm(duration time.Duration) {
 
 // runShortForm has each vote, and each fault that takes less than a minute.
 func (c *consortium) runShortForm() {
-	for _, f := range slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return f.isSlow }) {
-		c.runFault(f, shortFaultDuration)
+	for _, f := range faults {
+		if !f.isSlow {
+			c.runFault(f, shortFaultDuration)
+		}
 	}
 	for _, p := range proposals {
 		c.runVote(p)

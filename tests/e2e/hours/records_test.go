@@ -46,7 +46,7 @@ type episode struct {
 }
 
 // wholeRun is the last episode, which a run that was interrupted lacks.
-const wholeRun = "the whole run, with the audit of its ledgers"
+const wholeRun = "the run as a whole"
 
 // sample has measurements of a process, of an organisation's folder, or of the machine.
 type sample struct {

@@ -45,7 +45,8 @@ func TestTheTrendRuleRefusesLeaksAndAcceptsNoise(t *testing.T) {
 				series = append(series, point{at, value})
 			}
 			got := fixture.Must(fitTrend(series, time.Hour, 2*time.Hour))(t)
-			fixture.Equal(t, got.growth > tolerances[goroutines].limit(got), c.isLeak, name, seed, got)
+			fixture.Equal(t, got.growth > tolerances[goroutines].limit(got), c.isLeak,
+				name, seed, got)
 		}
 	}
 }
@@ -68,8 +69,9 @@ func soundRecording() *recording {
 		at, value := time.Duration(minute)*time.Minute, strconv.Itoa(minute)
 		for _, name := range judgedSeries() {
 			if name.measure != latency {
-				r.samples = append(r.samples,
-					sample{At: r.Start.Add(at), Of: name.of, Values: map[string]float64{name.measure: 20}})
+				r.samples = append(r.samples, sample{
+					At: r.Start.Add(at), Of: name.of, Values: map[string]float64{name.measure: 20},
+				})
 			}
 		}
 		add := func(name string, id ledger.TxID, op history.Op) {
@@ -79,7 +81,8 @@ func soundRecording() *recording {
 		}
 		const key = orderedPrefix + "0"
 		ordered := commit(key, value)
-		add(order, ordered, history.Op{Kind: history.Write, Key: key, Value: value, Outcome: history.Committed})
+		add(order, ordered,
+			history.Op{Kind: history.Write, Key: key, Value: value, Outcome: history.Committed})
 		add(event, commit(deliveredPrefix+"0", value), history.Op{Got: value})
 		commit(minuteRegister, value)
 		for _, call := range calls {
@@ -174,5 +177,6 @@ func TestAStrayFileDoesNotCountAsTheLedger(t *testing.T) {
 		"node/ledger/ledger_1": file, "follower/ledger/ledger_1": file,
 		"node/ledger/prefetched/ledger_1": file, "follower/aside/ledger_1": file, "node/stray": file,
 	}))(t)
-	fixture.SlicesEqual(t, []float64{got[ledgerFiles], got[otherFiles], got[otherFileCount]}, []float64{2, 3, 3})
+	fixture.SlicesEqual(t, []float64{got[ledgerFiles], got[otherFiles], got[otherFileCount]},
+		[]float64{2, 3, 3})
 }

@@ -129,13 +129,16 @@ func (c *consortium) sampleMachine(ctx context.Context) {
 		}
 		var load float64
 		err := scanFile("/proc/loadavg", &load)
-		add(machine, map[string]float64{loadAverage: load, cpuSeconds: fixture.CPU().Seconds()}, err)
+		values := map[string]float64{loadAverage: load, cpuSeconds: fixture.CPU().Seconds()}
+		add(machine, values, err)
 		_ = retry.Sleep(ctx, sampleInterval) // the loop checks ctx
 	}
 }
 
 func measureFolder(folder fs.FS) (map[string]float64, error) {
-	values := map[string]float64{stateFiles: 0, snapshotFiles: 0, followerState: 0, setAsideFiles: 0}
+	values := map[string]float64{
+		stateFiles: 0, snapshotFiles: 0, followerState: 0, setAsideFiles: 0,
+	}
 	return values, fs.WalkDir(folder, ".", func(path string, e fs.DirEntry, err error) error {
 		var info fs.FileInfo
 		if err == nil {
