@@ -52,7 +52,7 @@ var roles = []string{"up", "node", "follow"}
 
 func processName(organisation, role string) string { return organisation + "-" + role }
 
-// sampleThisProcess runs in the product's processes, because the product tells nobody about its
+// sampleThisProcess runs in the product's processes, because the product does not report its
 // heap and its goroutines.
 func sampleThisProcess() {
 	dir := records(os.Getenv(recordsEnv))
