@@ -24,6 +24,10 @@ var batchOf = map[string]string{
 	"node":         "node batch.mjs",
 }
 
+// pairsOf has the number of comparisons whose median counts. Other processes sway a single one, and
+// most of all the short ones of Go.
+var pairsOf = map[string]int{"go": 7, "python-async": 3, "node": 3}
+
 // runBatches compares the CPU time of each library for the same writes: all at once, and a few at
 // a time.
 func runBatches(t *testing.T, programs []*program) {
@@ -44,15 +48,20 @@ func runBatches(t *testing.T, programs []*program) {
 			watchdog.Progress()
 			return cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 		}
-		few, all := measure(fewCalls), measure(batchCalls)
-		if p.name == "go" { // its times are so short that other processes sway a single pair
-			all += measure(batchCalls)
-			few += measure(fewCalls)
+		// The median is known as soon as most pairs are on one side of the limit.
+		within, beyond := 0, 0
+		for max(within, beyond) <= pairsOf[p.name]/2 {
+			few, all := measure(fewCalls), measure(batchCalls)
+			ratio := all.Seconds() / few.Seconds()
+			t.Logf("%s: %.2f s of CPU at once, %.2f s with %d at a time: %.2f times",
+				p.name, all.Seconds(), few.Seconds(), fewCalls, ratio)
+			if ratio > maxCPURatio {
+				beyond++
+			} else {
+				within++
+			}
 		}
-		ratio := all.Seconds() / few.Seconds()
-		t.Logf("%s: %.2f s of CPU at once, %.2f s with %d at a time: %.2f times",
-			p.name, all.Seconds(), few.Seconds(), fewCalls, ratio)
-		if ratio > maxCPURatio {
+		if beyond > within {
 			t.Errorf("%s: want at most %.1f times", p.name, maxCPURatio)
 		}
 	}
