@@ -4,10 +4,14 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -84,7 +88,8 @@ func wantKeyrings(t *testing.T, dir Dir, want ...testKeyring) {
 
 func TestKeyringRetention(t *testing.T) {
 	foreign, laterEra := newKeyring(otherKey, 2, 9, 90), newKeyring(ownKey, 3, 9, 90)
-	forged, renamed := testKeyring{ring2.name, foreign.content}, testKeyring{ring2.name, ring1.content}
+	forged := testKeyring{ring2.name, foreign.content}
+	renamed := testKeyring{ring2.name, ring1.content}
 	earlierTree, abandoned := newKeyring(otherKey, 1, 1, 300), newKeyring(ownKey, 2, 9, 150)
 	for name, c := range map[string]struct{ has, offered, want keyrings }{
 		"only the newest is copied":     {nil, keyrings{ring1, ring3}, keyrings{ring3}},
@@ -173,6 +178,51 @@ func TestReportWithoutACopyListsNoFileAndCompletesNoErasure(t *testing.T) {
 	if r, ok := s.Report(newKeyring(ownKey, 3, 4, 0).parsed()); ok {
 		t.Errorf("a report that hides files of an earlier era: %v", r)
 	}
+}
+
+func TestTemporaryFileOfANodeIsRetainedButNotOffered(t *testing.T) {
+	dirs := setKeyrings(t, t.TempDir(), testKeyring{nodeTempKeyring, ring1.cut().content})
+	fixture.SlicesEqual(t, fixture.Must(dirs.RetainedKeyrings(t.Context()))(t),
+		[]keyring.Name{ring1.parsed()})
+	fixture.Equal(t, len(fixture.Must(dirs.KeyringFiles(t.Context()))(t)), 0)
+}
+
+func TestBucketRemovesEachVersionAndTheCurrentOneLast(t *testing.T) {
+	checkVersionsRemoved(t, "new", "new")
+	checkVersionsRemoved(t, "", "null") // versions are suspended
+}
+
+func checkVersionsRemoved(t *testing.T, header, current string) {
+	var isLocked atomic.Bool
+	deleted := make(chan string, 10)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch version := r.URL.Query().Get("versionId"); {
+		case r.Method == http.MethodHead:
+			w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
+			w.Header().Set("X-Amz-Version-Id", header)
+		case r.Method == http.MethodGet:
+			const row = "<Version><Key>%s</Key><VersionId>%s</VersionId></Version>"
+			fmt.Fprintf(w, "<ListVersionsResult>"+row+row+row+"</ListVersionsResult>",
+				"k", current, "k", "old", "k0", "other")
+		case version == "old" && isLocked.Load():
+			w.WriteHeader(http.StatusForbidden)
+		default:
+			deleted <- version
+			w.WriteHeader(http.StatusNoContent)
+		}
+	}))
+	defer server.Close()
+	bucket := fixture.Must(Open(Options{
+		Endpoint: server.URL, Region: "r", Bucket: "backups", Keys: Keys{ID: "a", Secret: "b"},
+	}))(t)
+	isLocked.Store(true)
+	if err := bucket.Remove(t.Context(), "k"); err == nil || len(deleted) > 0 {
+		t.Fatalf("under a lock: %v, and %d deletions", err, len(deleted))
+	}
+	isLocked.Store(false)
+	fixture.Check(t, bucket.Remove(t.Context(), "k"))
+	close(deleted)
+	fixture.SlicesEqual(t, []string{<-deleted, <-deleted, <-deleted}, []string{"old", current, ""})
 }
 
 // keyringLedger is a ledger that needs a keyring, with its backup.

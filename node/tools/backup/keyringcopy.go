@@ -204,7 +204,7 @@ func (k *KeyringCopy) copyListed(ctx context.Context, folder keyringFolder, from
 // listFitting returns a bounded number of the files that fit a ledger, from older to newer.
 func listFitting(sizes map[keyring.Name]int64, record keyring.Record) (names []keyring.Name) {
 	for name := range sizes {
-		if fitsLedger(name, record) {
+		if record.Fits(name) {
 			names = append(names, name)
 		}
 	}

@@ -35,12 +35,6 @@ func verifyKeyring(name keyring.Name, content []byte) error {
 	return nil
 }
 
-// fitsLedger reports whether a recovery of a ledger can use a file. One of a later era is of a
-// service that this ledger has not become, and may lack its keys.
-func fitsLedger(name keyring.Name, record keyring.Record) bool {
-	return name.ID == record.ID && name.Era <= record.Era
-}
-
 // compareKeyrings is Name.Compare for the files of one service. Two recoveries of one ledger may
 // begin the same era, and then the time tells which has gone on.
 func compareKeyrings(a, b keyring.Name) int {
@@ -56,7 +50,7 @@ type keyringFolder struct {
 // usable returns the verified files that fit the ledger, from older to newer.
 func (f keyringFolder) usable() (names []keyring.Name) {
 	for _, file := range f.files {
-		if file.fault == nil && fitsLedger(file.name, f.record) {
+		if file.fault == nil && f.record.Fits(file.name) {
 			names = append(names, file.name)
 		}
 	}

@@ -94,7 +94,8 @@ func (r *jobRun) recoverKeyringMark(ctx context.Context) error {
 		return nil
 	}
 	check := &Check{
-		From: r.To, Staging: r.Staging, ServiceCert: r.ServiceCert, NodeSignatures: r.NodeSignatures,
+		From: r.To, Staging: r.Staging, ServiceCert: r.ServiceCert,
+		NodeSignatures: r.NodeSignatures,
 	}
 	c, err := check.scan(ctx, nil)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -76,12 +77,31 @@ func (dirs KeyringDirs) eachKeyring(ctx context.Context, visit func(keyring.Name
 			return fmt.Errorf("a directory of the keyring: %w", err)
 		}
 		for _, o := range list {
-			if name, ok := findKeyringName(o.Name); ok {
+			text := o.Name
+			if text == nodeTempKeyring {
+				text = readHeader(filepath.Join(dir, text))
+			}
+			if name, ok := findKeyringName(text); ok {
 				visit(name, o)
 			}
 		}
 	}
 	return nil
+}
+
+// nodeTempKeyring is what a node leaves if it stops during a write. Its header has its name.
+const nodeTempKeyring = "keyring.tmp"
+
+// readHeader returns "" for a file that a running node has just renamed.
+func readHeader(file string) string {
+	in, err := os.Open(file)
+	if err != nil {
+		return ""
+	}
+	defer in.Close()
+	var header [256]byte
+	n, _ := io.ReadFull(in, header[:]) // the file may be shorter
+	return string(header[:n])
 }
 
 // FetchKeyring implements KeyringSource.

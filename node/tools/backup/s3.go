@@ -301,10 +301,9 @@ func (s *Bucket) Remove(ctx context.Context, name string) error {
 		return nil
 	}
 	var versions []string
-	if err == nil && current.VersionID != "" {
-		versions, err = s.listOtherVersions(ctx, key, current.VersionID)
+	if err == nil {
+		versions, err = s.listVersionIDs(ctx, key, current.VersionID)
 	}
-	versions = append(versions, current.VersionID)
 	for i := 0; i < len(versions) && err == nil; i++ {
 		err = s.client.RemoveObject(ctx, s.bucket, key,
 			minio.RemoveObjectOptions{VersionID: versions[i]})
@@ -312,15 +311,25 @@ func (s *Bucket) Remove(ctx context.Context, name string) error {
 	return s.wrapError(name, err)
 }
 
-func (s *Bucket) listOtherVersions(ctx context.Context, key, current string) (ids []string,
+// listVersionIDs returns the versions of an object, with the current one last. That has no id if
+// the bucket has no versions, and then the store or the keys may not allow the listing. It also has
+// none if versions are only suspended, and then older ones may be left.
+func (s *Bucket) listVersionIDs(ctx context.Context, key, current string) (ids []string,
 	err error) {
+	listedAs := cmp.Or(current, "null")
 	options := minio.ListObjectsOptions{Prefix: key, WithVersions: true}
 	for o := range s.client.ListObjects(ctx, s.bucket, options) {
-		if err = cmp.Or(err, o.Err); o.Key == key && o.VersionID != current {
+		if err = cmp.Or(err, o.Err); o.Key == key && cmp.Or(o.VersionID, "null") != listedAs {
 			ids = append(ids, o.VersionID)
 		}
 	}
-	return ids, err
+	status := minio.ToErrorResponse(err).StatusCode
+	isTransient := errors.As(err, new(*url.Error)) ||
+		status >= http.StatusInternalServerError && status != http.StatusNotImplemented
+	if current == "" && len(ids) == 0 && !isTransient {
+		return []string{""}, nil
+	}
+	return append(ids, listedAs), err
 }
 
 // Open implements backup.Store.

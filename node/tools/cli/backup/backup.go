@@ -36,7 +36,7 @@ func Command(base *cmdutil.App) *cobra.Command {
 			"is valid.",
 		Example: "  concordat backup run /mnt/backup --ledger ledger --snapshots snapshots\n" +
 			"  concordat backup verify /mnt/backup\n  concordat backup restore /mnt/backup restored",
-	}, a.runCmd(), a.verifyCmd(), a.restoreCmd(), a.serveCmd())
+	}, a.runCmd(), a.verifyCmd(), a.restoreCmd(), a.serveCmd(), a.retireCmd())
 }
 
 // targetHelp describes the targets of backups.

@@ -3,6 +3,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -37,7 +38,8 @@ func (a app) finishKeyring(ctx context.Context, j *backup.Job, r *backup.Result,
 		u, err = j.ExpireKeyring(ctx)
 	}
 	if u != nil && urls != "" {
-		if failed := reportKeyring(ctx, urls, j.ServiceCert, backupID, u); failed != nil {
+		if failed := reportKeyring(ctx, urls, j.ServiceCert, backupID,
+			u.Retained); failed != nil {
 			a.Warn("not all nodes know which files of the keyring the backup has: " + failed.Error())
 		}
 	}
@@ -49,7 +51,7 @@ func (a app) finishKeyring(ctx context.Context, j *backup.Job, r *backup.Result,
 
 // reportKeyring tells each node, since one that an earlier run has used remembers older files.
 func reportKeyring(ctx context.Context, urls string, cert []byte, backupID string,
-	u *backup.KeyringUpdate) (failed error) {
+	files []keyring.Name) (failed error) {
 	report := func(url string) error {
 		ctx, cancel := context.WithTimeout(ctx, keyringReportTimeout)
 		defer cancel()
@@ -60,10 +62,10 @@ func reportKeyring(ctx context.Context, urls string, cert []byte, backupID strin
 		defer node.Close()
 		status, err := node.LocalKeyring(ctx)
 		if err != nil || status.Current == nil {
-			return err
+			return cmp.Or(err, fmt.Errorf("%s serves no keyring", url))
 		}
 		return node.ReportBackupKeyring(ctx, backupID,
-			keyring.Report{Current: *status.Current, Files: keyring.Listed(u.Retained)})
+			keyring.Report{Current: *status.Current, Files: keyring.Listed(files)})
 	}
 	list, results := strings.Split(urls, ","), make(chan error)
 	for _, url := range list {
@@ -123,4 +125,55 @@ func (c *verifyReport) writeKeyrings(w io.Writer) {
 	for _, name := range c.Expired {
 		fmt.Fprintf(w, "  %s has EXPIRED and is still there: run the backup or the follower, which removes it\n", name)
 	}
+}
+
+func (a app) retireCmd() *cobra.Command {
+	var f runFlags
+	c := &cobra.Command{
+		Use:   "retire PLACE",
+		Short: "Tell the nodes that a backup has no keyring any more",
+		Long: "Nodes remember which files of the keyring a backup has reported, and complete no later erasure until those are gone.\n" +
+			"If you will not run a backup again, delete its folder keyring, and run this command with the same location and\n" +
+			"profile as its runs. The command itself deletes nothing.\n\n" + targetHelp,
+		Example: "  concordat backup retire /mnt/backup --url https://127.0.0.1:8000",
+		Args:    cmdutil.ExactArgs(1, "the location of the backup"),
+		RunE: func(c *cobra.Command, args []string) error {
+			return a.retireBackup(c, &f, args[0])
+		},
+	}
+	c.Flags().StringVar(&f.url, "url", a.Env("CONCORDAT_URL"),
+		"addresses of the nodes that the backup has reported to, separated by commas; CONCORDAT_URL is the default if set")
+	c.Flags().StringVar(&f.cert, "service-cert", "service_cert.pem",
+		"certificate of the service as it is now")
+	f.target.addStoreFlags(c, a.Env)
+	cmdutil.UseProfile(c)
+	return c
+}
+
+func (a app) retireBackup(c *cobra.Command, f *runFlags, target string) error {
+	ctx := c.Context()
+	store, err := f.target.openStore(a.Env, target, true) // the whole directory may be gone
+	if err != nil {
+		return err
+	}
+	cert, err := cmdutil.ReadServiceCert(f.cert)
+	if err != nil {
+		return err
+	}
+	files, err := store.List(ctx, "keyring")
+	switch {
+	case err != nil:
+		return err
+	case len(files) > 0:
+		return cmdutil.Refused(fmt.Errorf("%s still has files of the keyring: make sure that another copy has one, and delete its folder keyring", target))
+	case f.url == "":
+		return cmdutil.Usagef("name the nodes that the backup has reported to: --url")
+	}
+	urls := cmdutil.CurrentURL(ctx, c, f.url, cert)
+	if err := reportKeyring(ctx, urls, cert, f.target.backupID(c, target), nil); err != nil {
+		return fmt.Errorf("not all nodes were told, so run the command again when they answer: %w", err)
+	}
+	return a.Print(map[string]string{"retired": target}, func(w io.Writer) {
+		fmt.Fprintf(w, "the nodes no longer wait for %s\n", target)
+	})
 }

@@ -1,0 +1,156 @@
+package backup
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"concordat/ledger/keyring"
+	"concordat/node/client"
+	"concordat/tests/e2e/founding/orgs"
+	"concordat/tests/fixture"
+	"concordat/tests/manual"
+	"concordat/tests/revision"
+	"concordat/tests/service"
+)
+
+// keyringService is the service of docs/DEPLOY.md, which goes through docs/KEYRING.md.
+type keyringService struct {
+	*testing.T
+	orgs []*orgs.Org
+	node *client.Client // Alice's
+}
+
+func (s keyringService) runSection(heading string, oldNew ...string) {
+	s.Helper()
+	orgs.RunPage(s, s.orgs, manual.Read(s, "KEYRING.md").Section(s, heading).Replace(oldNew...))
+}
+
+func (s keyringService) status() *keyring.Status {
+	return fixture.Must(s.node.LocalKeyring(s.Context()))(s)
+}
+
+// voteGrace returns the new file that each change of the grace period brings, as an erasure does.
+func (s keyringService) voteGrace(seconds uint64) (current keyring.Name) {
+	s.runSection("## Switch erasure on", "7d", fmt.Sprint(seconds, "s"))
+	for _, o := range s.orgs {
+		node := o.Client()
+		service.Wait(s, "the node of "+o.Name+" serves the new file", func() bool {
+			if status, err := node.LocalKeyring(s.Context()); err == nil && status.Current != nil {
+				current = *status.Current
+				return current.Grace == seconds
+			}
+			return false
+		})
+	}
+	return current
+}
+
+// awaitReport waits until a member has reported these files. The last is the current one.
+func (s keyringService) awaitReport(o *orgs.Org, files ...keyring.Name) {
+	s.Helper()
+	id := service.CertID(s, fixture.File(s, o.Path("member_cert.pem")))
+	service.RetryUntil(s, "the report of "+o.Name, func() error {
+		members := s.status().Members
+		i := slices.IndexFunc(members, func(m keyring.MemberStatus) bool {
+			return m.MemberID == id
+		})
+		if r := members[i].Report; r == nil || r.Current != files[len(files)-1] ||
+			!slices.Equal(r.Files, files) {
+			return fmt.Errorf("it is %v, want %v", r, files)
+		}
+		return nil
+	})
+}
+
+// awaitOnly waits until a copy has one file, which verifies.
+func (s keyringService) awaitOnly(dir string, want keyring.Name) {
+	s.Helper()
+	service.Wait(s, dir+" has only "+want.String(), func() bool {
+		files, _ := os.ReadDir(filepath.Join(dir, "keyring"))
+		content, _ := os.ReadFile(filepath.Join(dir, "keyring", want.String()))
+		name, _ := keyring.Verify(content)
+		return len(files) == 1 && name == want
+	})
+}
+
+func TestCopiesOfTheKeyring(t *testing.T) {
+	list, _ := orgs.Found(t)
+	alice, bob, carol := list[0], list[1], list[2]
+	s, folder := keyringService{t, list, alice.Client()}, alice.Path("../backup")
+	bucket, cert := newStore(t).target("x"), alice.Path("ca_cert.pem")
+	from := []string{"--url", "https://" + alice.Address}
+	alice.Run("concordat gov report-keyring --none").Exits(4).PrintsStderr("set_erasure")
+	_, err := os.Stat(alice.Path("follower/keyring"))
+	fixture.Fails(t, err, os.ErrNotExist, "a folder before the vote")
+
+	first := s.voteGrace(2)
+	for _, o := range list {
+		s.awaitReport(o, first)
+	}
+	s.runSection("## Back it up")
+	s.runSection("## Report your copies")
+	alice.Run("concordat gov report-keyring ../unmounted").Exits(1)
+	bucket.mustRun(t, "run", cert, from...)
+	firstFile := fixture.File(t, folder, "keyring", first.String())
+	s.runLastRelease(folder, from)
+	s.awaitOnly(folder, first)
+
+	// Alice has declared a copy, and Carol's node stops with its file.
+	carol.Node.Signal(os.Interrupt)
+	carol.Node.WaitExit()
+	s.orgs = list[:2]
+	second := s.voteGrace(1)
+	s.awaitReport(bob, second)
+	for _, o := range []*orgs.Org{alice, carol} {
+		s.awaitOnly(o.Path("follower"), second)
+		s.awaitReport(o, first, second)
+	}
+	fixture.Check(t, os.RemoveAll(carol.Path("node/keyring")))
+	s.awaitReport(carol, second)
+	fixture.Write(t, bob.Path("follower/keyring/"+second.String()), firstFile)
+	s.awaitOnly(bob.Path("follower"), second)
+
+	// The nodes wait for the backup in the folder until it is retired.
+	bucket.mustRun(t, "run", cert, from...)
+	fixture.SlicesEqual(t, s.status().Nodes[0].BackupFiles, []keyring.Name{first, second})
+	alice.Run("concordat backup retire ../backup").Exits(4).PrintsStderr("still has files")
+	fixture.Check(t, os.RemoveAll(alice.Path("../restored/keyring")))
+	fixture.Check(t, os.RemoveAll(alice.Path("../backup/keyring")))
+	s.runSection("## Give up a copy", "../backup", "../backup --url "+from[1])
+	s.awaitReport(alice, second)
+	fixture.SlicesEqual(t, s.status().Nodes[0].BackupFiles, []keyring.Name{second})
+	alice.Run("concordat backup retire ../backup").Exits(3).PrintsStderr("not all nodes")
+	alice.Run("concordat backup verify ../backup").Exits(4).Prints("LOSES all sealed values")
+	alice.Run("concordat backup run ../backup").Exits(0)
+
+	// Files expire without a source, and a follower of folders takes the keyring beside them.
+	orgs.CutPower(list)
+	for _, dir := range []string{folder, alice.Path("follower")} {
+		fixture.Write(t, filepath.Join(dir, "keyring", first.String()), firstFile)
+	}
+	alice.Run("concordat backup verify ../backup").Exits(0).Prints(first.String() + " has EXPIRED")
+	alice.Run("concordat backup run ../backup --ledger gone").Exits(1)
+	alice.Run("concordat follow --once").Exits(3)
+	alice.Run("concordat follow follower/ledger --uncommitted --to second --once --feed -").
+		Exits(0).Prints(keyring.GenerationKey)
+	for _, dir := range []string{folder, alice.Path("follower"), alice.Path("second")} {
+		s.awaitOnly(dir, second)
+	}
+	fixture.Check(t, os.RemoveAll(alice.Path("second/keyring")))
+	alice.Run("concordat backup verify second").Exits(4).PrintsStderr("needs a keyring")
+}
+
+// runLastRelease has 0.4.0 continue and verify a backup with a keyring.
+func (s keyringService) runLastRelease(folder string, from []string) {
+	released := fixture.Must(revision.Build(fixture.Root(s), revision.Fourth, "./node/cmd/concordat"))(s)
+	for _, args := range [][]string{append([]string{"run"}, from...), {"verify"}} {
+		args = append(args, folder, "--service-cert", s.orgs[0].Path("node/service_cert.pem"))
+		out, err := exec.CommandContext(s.Context(), released,
+			append([]string{"backup"}, args...)...).CombinedOutput()
+		fixture.NoError(s, err, args, string(out))
+	}
+}
