@@ -12,6 +12,7 @@ import (
 
 	"concordat/ledger/keyring"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
@@ -109,4 +110,38 @@ func TestARecoveryWithoutTheKeyringNeedsAnOverrideAndAVote(t *testing.T) {
 	s.send(n, http.MethodGet, "/node/metrics", "").Contains("keyring_loaded 1", "keyring_stored 1")
 	s.send(n, http.MethodGet, "/gov/service/rules?api-version=2024-07-01", "").
 		Contains(`"set_erasure":{"grace_seconds":604800}`)
+}
+
+// Only a folder that nobody has named yet has the keyring.
+func TestRecoverStartLooksForTheKeyring(t *testing.T) {
+	t.Parallel()
+	alice := orgs.New(t, "alice")[0]
+	hasKeyring := func() bool {
+		return strings.Contains(alice.Run("concordat status").Out, "on 1 of 1 nodes")
+	}
+	alice.Run("concordat init member alice").Exits(0)
+	alice.Run("concordat init service alice.card --address " + alice.Address).Exits(0)
+	alice.StartUp()
+	alice.WaitFollowing()
+	alice.Run("concordat gov new set_erasure --grace 2d --vote").Exits(0)
+	alice.Run("concordat gov new set_erasure").Exits(0).Prints("172800")
+	service.Wait(t, "the follower has the keyring", func() bool {
+		return strings.Contains(alice.Run("concordat status").Out, "backup has a copy")
+	})
+	alice.Run("concordat backup run backup").Exits(0)
+	alice.Node.Kill()
+	fixture.Check(t, os.Rename(alice.Path("backup/keyring"), alice.Path("offsite")))
+	for _, lost := range []string{"node", "follower"} {
+		fixture.Check(t, os.RemoveAll(alice.Path(lost)))
+	}
+
+	const start, started = "concordat recover start backup", "the public ledger is read"
+	alice.Run(start).Exits(cmdutil.ExitRefused).PrintsStderr("no copy has the keyring")
+	without := alice.Start(start + " --accept-keyring-loss")
+	without.WaitOutput(started)
+	without.Kill()
+	alice.Start(start + " --keyring offsite").WaitOutput(started)
+	alice.Run("concordat recover approve").Exits(0).Prints("the service is open")
+	service.Wait(t, "the node has the keyring", hasKeyring)
+	fixture.Fails(t, fixture.Err(os.Stat(alice.Path(".recover-start"))), os.ErrNotExist)
 }
