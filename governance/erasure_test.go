@@ -55,7 +55,8 @@ func TestWarningsAboutErasure(t *testing.T) {
 	w := anyRow(t)
 	expect := func(step, codes string, parts ...string) {
 		t.Helper()
-		checkWarnings(t, w.previewText(proposalJSON(step), preview.Nodes{}).Warnings, codes, parts...)
+		checkWarnings(t, w.previewText(proposalJSON(step), preview.Nodes{}).Warnings, codes,
+			parts...)
 	}
 	app := rowWritingProposal(tables.ModulesTable, "/app.js", "concordat.erasure.erase(id)")
 	expect(app, "ErasureOff", "/app.js")

@@ -33,7 +33,8 @@ func Seats(tx *kv.Tx) map[string]*tables.NodeInfo {
 // Gaps has the features in use that not all seats support.
 type Gaps struct {
 	seats map[string]*tables.NodeInfo
-	// Some seat lacks the certain ones. The possible ones add what one of an unknown release may lack.
+	// Some seat lacks the certain ones. The possible ones add what one of an unknown release may
+	// lack.
 	certain, possible []string
 }
 
@@ -76,7 +77,9 @@ func (r *Releases) newGapOfSeat(tx *kv.Tx, id string, n *tables.NodeInfo, before
 	if isNew {
 		excused.Features = before.certain
 	}
-	findLacks := func(s Support) []string { return excused.Without(withWayBack(tx, n, s).Lacks(tx)) }
+	findLacks := func(s Support) []string {
+		return excused.Without(withWayBack(tx, n, s).Lacks(tx))
+	}
 	unproven := findLacks(r.provenSupport(n))
 	if len(unproven) == 0 {
 		return ""

@@ -34,8 +34,8 @@ type Record struct {
 // LossID is the text by which members accept the loss of this keyring. It is valid for one era.
 func (r Record) LossID() string { return fmt.Sprintf("%s_%d", r.ID, r.Era) }
 
-// Fits reports whether a recovery of this record's ledger can use a file. One of a later era is of a
-// service that the ledger has not become, and may lack its keys.
+// Fits reports whether a recovery of this record's ledger can use a file. One of a later era is of
+// a service that the ledger has not become, and may lack its keys.
 func (r Record) Fits(file Name) bool { return file.ID == r.ID && file.Era <= r.Era }
 
 // ParseRecord reads the row of RecordKey. It returns false if that is no record.

@@ -59,7 +59,8 @@ func (s *Summary) judgeKeyring(f *Facts, now time.Time) {
 		s.judgeMissingKeyring(k)
 		s.judgeKeyringDisks(k)
 	default:
-		s.Keyring = joinParts(s.judgeKeyringNodes(k), s.judgeKeyringCopies(k), s.judgeErasures(f, now))
+		s.Keyring = joinParts(s.judgeKeyringNodes(k), s.judgeKeyringCopies(k),
+			s.judgeErasures(f, now))
 	}
 }
 

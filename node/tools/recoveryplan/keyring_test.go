@@ -80,7 +80,8 @@ func TestAnOlderLedgerUndoesErasures(t *testing.T) {
 		rows := newGovernanceRows()
 		rows.isWhole = true
 		rows.apply(ledger.WriteSet{{
-			Name: keyring.PublicTable, Writes: []ledger.Write{{Key: []byte(key), Value: []byte(value)}},
+			Name:   keyring.PublicTable,
+			Writes: []ledger.Write{{Key: []byte(key), Value: []byte(value)}},
 		}})
 		return rows
 	}

@@ -15,7 +15,8 @@ import (
 	"concordat/ledger/chunk"
 )
 
-// keyringTempName is the name under which a node writes. So it removes what a power cut leaves here.
+// keyringTempName is the name under which a node writes. So it removes what a power cut
+// leaves here.
 const keyringTempName = "keyring.tmp"
 
 // CopyTo puts each file into a node's folder, unless that has it whole. A nil keyring has no files.

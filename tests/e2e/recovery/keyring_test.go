@@ -36,7 +36,8 @@ var swapApp = drill.Action{Name: "set_js_app", Args: service.Args{"bundle": serv
 }}}
 
 func (s *approvingService) send(n *drill.Node, method, path, body string) *service.Reply {
-	return service.Send(s.t, service.HTTP(s.t, s.Cert, nil), method, fixture.Must(n.URL())(s.t)+path,
+	return service.Send(s.t, service.HTTP(s.t, s.Cert, nil), method,
+		fixture.Must(n.URL())(s.t)+path,
 		http.Header{"Accept": {"text/plain"}}, body)
 }
 
