@@ -75,6 +75,15 @@ func (c *committedState) fileName() keyring.Name {
 	}
 }
 
+// isBehind reports whether a file may have erasures that the ledger lacks.
+func (c *committedState) isBehind(file keyring.Name) bool {
+	return isLaterInEra(file, c.fileName())
+}
+
+func isLaterInEra(file, other keyring.Name) bool {
+	return file.ID == other.ID && file.Era == other.Era && file.Generation > other.Generation
+}
+
 // isOfEra reports whether a file was written in the era of the record. Then each of its punctures
 // was committed in this history, also those that this ledger does not have.
 func (c *committedState) isOfEra(f *keyring.File) bool {

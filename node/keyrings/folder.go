@@ -38,8 +38,9 @@ type folder struct {
 
 func (f *folder) path(name string) string { return filepath.Join(f.dir, name) }
 
-// scan lists the folder, and verifies the files that are new, damaged or due.
-func (f *folder) scan(now time.Time) error {
+// scan lists the folder, and verifies the files that are new, damaged or due. A file that cannot be
+// read is an error of the disk, since it may be whole and the last copy.
+func (f *folder) scan(now time.Time) (readErr error) {
 	entries, err := f.fs.List(f.dir)
 	before := f.verified
 	f.verified, f.damaged, f.hasTemp = map[keyring.Name]time.Time{}, nil, false
@@ -58,9 +59,12 @@ func (f *folder) scan(now time.Time) error {
 			f.markVerified(name, len(file), now)
 		} else {
 			f.damaged = append(f.damaged, name)
+			if !errors.Is(err, keyring.ErrDamaged) {
+				readErr = fmt.Errorf("a file in keyring.directory cannot be read: %w", err)
+			}
 		}
 	}
-	return nil
+	return readErr
 }
 
 func (f *folder) markVerified(name keyring.Name, size int, now time.Time) {

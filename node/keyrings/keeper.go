@@ -205,6 +205,9 @@ func (k *Keeper) followLedger() error {
 		k.publishKeys()
 	} else if k.ring != nil {
 		k.ring = k.ring.Puncture(punctured)
+		if next.record.Era != k.committed.record.Era {
+			k.search = fileSearch{} // its ring would retain the keys of later erasures
+		}
 	}
 	k.committed = next
 	return nil

@@ -78,8 +78,8 @@ func TestALostKeyringWaitsForACopy(t *testing.T) {
 	w.settle()
 	w.expect(ann, unavailable)
 	fixture.Fails(t, w.leader().lastErr, errLost)
-	w.nodes[2].disk.Put(testDir+"/"+first.name.String(), first.content)
-	w.settle()
+	w.nodes[2].putFile(first)
+	w.outwait()
 	w.expect(ann, "ann")
 	w.expect(bob, erased)
 	w.storedRings()
@@ -143,7 +143,7 @@ func TestTheKeyringOfAnotherBranchErasesNothing(t *testing.T) {
 func TestAnEraBeginsAfterPuncturedLeavesWhateverTheClockSays(t *testing.T) {
 	w := newEnabledWorld(t)
 	short := w.log
-	w.view += 1000
+	w.view += 3 * blindEraStep
 	w.seal("ann")
 	w.settle()
 	w.now = w.now.Add(-time.Hour)

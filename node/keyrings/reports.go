@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 
+	"concordat/governance/organisation"
 	"concordat/governance/tables"
 	"concordat/js-apps/erasure"
 	"concordat/ledger/keyring"
@@ -33,10 +34,16 @@ func RecordReport(tx *kv.Tx, memberID string, payload []byte) error {
 	return nil
 }
 
-// readMembers returns the active members with their reports.
+// readMembers returns the members who must report, with their reports. Besides the active ones,
+// those are the organisations that may have files from before a vote gave them new keys.
 func readMembers(tx *kv.Tx) (members []keyring.MemberStatus) {
+	isSuccessor := map[string]bool{}
+	tables.FormerMembers.EachReadable(tx, func(_ string, former organisation.Former) {
+		isSuccessor[former.Successor] = true
+	})
 	tables.Members.EachReadable(tx, func(id string, m tables.MemberInfo) {
-		if m.Status == tables.MemberActive {
+		if m.Status == tables.MemberActive || isSuccessor[id] ||
+			tx.Map(reportsTable).Has([]byte(id)) {
 			members = append(members, keyring.MemberStatus{MemberID: id})
 		}
 	})

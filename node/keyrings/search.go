@@ -1,6 +1,7 @@
 package keyrings
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -14,7 +15,7 @@ import (
 // fetchIdleTimeout ends the transfer of a file from a node that sends nothing for that long.
 const fetchIdleTimeout = 20 * time.Second
 
-var errLost = errors.New("no node has a keyring that fits the ledger: copy the folder keyring of a follower or a backup into keyring.directory, or have members vote for accept_keyring_loss")
+var errLost = errors.New("no node has a keyring that fits the ledger: copy the files in the folder keyring of a follower or a backup into keyring.directory, or have members vote for accept_keyring_loss")
 
 // fileSearch is what a node remembers between rounds while it has no ring.
 type fileSearch struct {
@@ -22,8 +23,19 @@ type fileSearch struct {
 	proposed *keyring.File
 	// unfit has the punctures of the files that lacked a key, so that they are not fetched again.
 	unfit map[keyring.Name]keyring.Spans
-	// incompleteSince is when the primary first missed the files of a node for a new era.
-	incompleteSince time.Time
+	// foundAt has the time at which a file was first the best one for a new era.
+	foundAt map[keyring.Name]time.Time
+	// wasLost: no node had a file that fits, so any later one is being copied in by hand.
+	wasLost bool
+}
+
+// timeSinceFound counts from its first call for a file.
+func (s *fileSearch) timeSinceFound(name keyring.Name, now time.Time) time.Duration {
+	if s.foundAt == nil {
+		s.foundAt = map[keyring.Name]time.Time{}
+	}
+	s.foundAt[name] = cmp.Or(s.foundAt[name], now)
+	return now.Sub(s.foundAt[name]).Abs()
 }
 
 // offer is a file of the committed keyring, and a node that has it.
@@ -73,30 +85,29 @@ func (k *Keeper) openOffer(ctx context.Context, o offer) (*keyring.File, error) 
 }
 
 // findFile returns the first file that is of the record's era, or lacks only unneeded leaves. It
-// also reports whether it has passed over a file that it could not read.
+// also returns those that it has passed over because it could not read them.
 func (k *Keeper) findFile(ctx context.Context, offers []offer,
-	unneeded keyring.Spans) (found *keyring.File, hasMissed bool) {
-	missed := map[keyring.Name]bool{}
+	unneeded keyring.Spans) (found *keyring.File, missed []keyring.Name) {
 	for _, o := range offers {
 		if len(k.search.unfit[o.name].Without(unneeded)) > 0 {
 			continue
 		}
 		file, err := k.openOffer(ctx, o)
 		if err != nil {
-			missed[o.name] = true
+			missed = append(missed, o.name)
 			continue
 		}
-		delete(missed, o.name)
+		missed = slices.DeleteFunc(missed, func(n keyring.Name) bool { return n == o.name })
 		punctured := file.Ring.Punctured()
 		if k.committed.isOfEra(file) || len(punctured.Without(unneeded)) == 0 {
-			return file, len(missed) > 0
+			return file, missed
 		}
 		if k.search.unfit == nil {
 			k.search.unfit = map[keyring.Name]keyring.Spans{}
 		}
 		k.search.unfit[o.name] = punctured
 	}
-	return nil, len(missed) > 0
+	return nil, missed
 }
 
 // loadRing takes any file that has all live keys. Its age does not matter, so a host gains nothing

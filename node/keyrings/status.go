@@ -27,13 +27,27 @@ const (
 func (k *Keeper) publishStatus(diskErr error) {
 	status := keyring.NodeStatus{
 		NodeID: k.cfg.NodeID, Loaded: k.ring != nil, DiskError: diskErr != nil,
-		Files:   keyring.Listed(slices.Collect(maps.Keys(k.folder.verified))),
+		Files:   k.listVerifiedFiles(),
 		Damaged: keyring.Listed(k.folder.damaged),
 	}
 	if files := k.served.Load(); files != nil {
 		status.Current = new(files.current.name)
 	}
 	k.status.Store(&status)
+}
+
+// listVerifiedFiles never leaves out the file that a recovery needs, however many there are.
+func (k *Keeper) listVerifiedFiles() []keyring.Name {
+	tx := k.cfg.Ledger().Begin()
+	defer tx.Release()
+	record, _ := keyring.ReadRecord(tx)
+	all := slices.SortedFunc(maps.Keys(k.folder.verified), keyring.Name.Compare)
+	listed := keyring.Listed(all)
+	fitting := slices.DeleteFunc(all, func(n keyring.Name) bool { return !record.Fits(n) })
+	if n := len(fitting); n > 0 && !slices.Contains(listed, fitting[n-1]) {
+		listed[len(listed)-2] = fitting[n-1]
+	}
+	return listed
 }
 
 // LocalStatus reads only memory. A node that has not listed its folder yet counts as silent.
@@ -57,7 +71,10 @@ func (k *Keeper) IsFetching() bool {
 	defer tx.Release()
 	record, _ := keyring.ReadRecord(tx)
 	status := k.LocalStatus()
-	return record.Ready && (!status.Loaded || len(status.Files) == 0)
+	isStored := slices.ContainsFunc(status.Files, func(n keyring.Name) bool {
+		return n.ID == record.ID && n.Era == record.Era
+	})
+	return record.Ready && (!status.Loaded || !isStored)
 }
 
 func trustedNodes(tx *kv.Tx) (ids []string) {
