@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -63,13 +64,38 @@ func tutorialScript(t *testing.T) string {
 	t.Helper()
 	blocks := append(manualSection(t, "TUTORIAL.md", "## Send a request"),
 		manualSection(t, "TUTORIAL.md", "## Verify a receipt")...)
+	return sandboxScript("concordat dev --users 2",
+		"cd workspace/sandbox_common\n"+strings.Join(blocks, ""))
+}
+
+// readmeScript serves the README's app with the installed program, makes the README's call, and
+// verifies its proof. The step has the output that the README shows.
+func readmeScript(t *testing.T) (script string, call manual.Step) {
+	t.Helper()
+	steps := manual.Page{Text: string(fixture.File(t, "../../README.md"))}.
+		Replace("bin/concordat", "concordat").Steps()
+	find := func(command string) manual.Step {
+		i := slices.IndexFunc(steps, func(s manual.Step) bool {
+			return strings.Contains(s.Script, command)
+		})
+		if i < 0 {
+			t.Fatalf("the README does not run %q", command)
+		}
+		return steps[i]
+	}
+	call = find("concordat receipt verify")
+	return sandboxScript(find("concordat dev").Script, call.Script), call
+}
+
+// sandboxScript runs lines that end by starting a sandbox, and then others, in a new folder.
+func sandboxScript(start, lines string) string {
 	return `(
-concordat dev --users 2 > dev.log 2>&1 &
+cd "$(mktemp -d -p .)"
+` + strings.TrimSpace(start) + ` > dev.log 2>&1 &
 SERVICE=$!
 trap 'kill $SERVICE && wait $SERVICE' EXIT
 until grep 'Serving at' dev.log; do kill -0 $SERVICE || { cat dev.log; exit 1; }; sleep 0.2; done
-cd workspace/sandbox_common
-` + strings.Join(blocks, "") + ")\n"
+` + lines + ")\n"
 }
 
 // TestPackages installs the packages for Debian and for RPM as docs/DEPLOY.md says, uses them, and
@@ -85,7 +111,8 @@ func TestPackages(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Log(c.mustRun(t, "", filepath.Join(root, "node/deploy/packages"), "linux/amd64"))
-	try := strings.ReplaceAll(smokeTestScript, "FIRST", tutorialScript(t))
+	readme, call := readmeScript(t)
+	try := strings.ReplaceAll(smokeTestScript, "FIRST", readme+tutorialScript(t))
 	// Debian's database of RPM knows no other packages.
 	rpm := strings.Replace(deploySection(t, "Fedora, RHEL and SUSE")[0], "--install",
 		"--install --nodeps", 1)
@@ -95,6 +122,9 @@ func TestPackages(t *testing.T) {
 	out := c.mustRun(t, "", "unshare", "--mount", "--propagation", "private", "bash", "-ec",
 		overlayScript,
 		"-", c.dir, filepath.Join(root, "dist"), withFreePort(t, c, script))
+	for _, part := range strings.SplitN(out, "\nnothing is left\n", 2) {
+		fixture.Equal(t, call.Lacks(part), "", "the README's line that is missing in", part)
+	}
 	for _, want := range []string{
 		"\ncommit ", "\nconcordat:x:", "receipt.json is valid", "\nnothing is left\n",
 	} {
@@ -130,8 +160,10 @@ func TestModules(t *testing.T) {
 	c.mustRun(t, "", "git", "-C", "served.git", "branch", "--force", "main", "HEAD")
 	install := deploySection(t, "With Go")[0]
 	app := deploySection(t, "With your own app in Go")[0]
+	readme, call := readmeScript(t)
 	out := c.mustRun(t, "", "bash", "-ec",
-		withFreePort(t, c, install+tutorialScript(t)+app)+"./notes version")
+		withFreePort(t, c, install+readme+tutorialScript(t)+app)+"./notes version")
+	fixture.Equal(t, call.Lacks(out), "", "the README's line that is missing in", out)
 	for _, want := range []string{"receipt.json is valid", "\ncommit ", "engine: rewritten"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q: %s", want, out)
