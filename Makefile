@@ -39,7 +39,7 @@ WAITING    := years sites e2e slow robustness planted
 COMPUTING  := mutations-virtual spin lint-modules lint-scripts onnx-bits vuln fuzz-quick onnx-cases \
               machine-firmware
 ALONE      := race-rest mutations-timed floods engine hours
-LANE_1     := browser deploy machine
+LANE_1     := browser deploy systemd machine
 LANE_2     := node-size compat race-service models interop openapi npm clients libraries onnx oracle alerts
 
 # CI may lack the time for the last stages, so it derives TURN from the commit. TURN chooses the
@@ -55,7 +55,7 @@ REST       = needs build $(foreach n,$(call rotate,$(TURN),1 2 3),$(GROUP_$(n)) 
 # One test of these compiles for six systems, builds firmware, installs packages, or boots machines
 # in emulation. They have only their own time limits, and not the five minutes after which
 # tests/run/stages takes a test as hanging.
-deploy machine machine-firmware onnx-cases: export HANG_TIMEOUT = 0
+deploy systemd machine machine-firmware onnx-cases: export HANG_TIMEOUT = 0
 
 # The linters spend much of their time on garbage collection.
 lint lint-modules: export GOGC = 400
@@ -390,6 +390,9 @@ install: build ## the program, its manual and its unit under PREFIX (default /us
 
 deploy: build ## packages, image and chart, tested with the tools that install them
 	@bash tests/run/deploy
+
+systemd: build ## the package's units under a real systemd, in containers: install, found, kill, reboot, upgrade (needs root)
+	@bash tests/run/systemd
 
 generate: need-go ## regenerate what is generated
 	$(GO) generate ./...

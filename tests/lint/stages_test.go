@@ -149,9 +149,11 @@ var outsideTheStages = map[string][]string{
 	"the end-to-end tests run the same command":  {"dev"},
 	"tests/run/confinement runs it through make": {"verify-engine"},
 	"the tests of node/deploy run their scripts": {
-		"image", "packages", "install", "node/deploy/images", "node/deploy/packages",
-		"node/deploy/source", "node/deploy/stage", "node/deploy/package/installed",
-		"node/deploy/package/removing", "node/deploy/package/removed", "node/client/python/pack",
+		"image", "packages", "install", "node/deploy/images",
+	},
+	"tests/systemd runs them": {
+		"tests/systemd/boot", "node/deploy/package/installed", "node/deploy/package/removing",
+		"node/deploy/package/removed",
 	},
 	"tests/e2e/enclave runs their scripts, as far as it can without EGo": {
 		"enclave", "dev-enclave", "image-sgx", "tests/run/enclave", "tests/run/dev-enclave",

@@ -112,8 +112,8 @@ func checkFolders(t *testing.T, e *sandbox.Enclave) {
 	all.Wait()
 }
 
-// checkFolder moves a node's folder to a server by the manual's lines, and starts it there. There
-// is no systemd here, so the test does what the unit says, below a root of its own.
+// checkFolder moves a node's folder to a server by the manual's lines, and starts it there. It does
+// what the unit says, below a root of its own; tests/systemd runs the unit itself.
 func checkFolder(t *testing.T, e *sandbox.Enclave, l layout) {
 	alice := foundAlone(t, e)
 	root := t.TempDir()

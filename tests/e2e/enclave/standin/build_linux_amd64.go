@@ -45,6 +45,12 @@ func buildEnclave(t *testing.T) *sandbox.Enclave {
 	return fixture.Must(sandbox.FindEnclave(filepath.Join(out, "concordat-enclave")))(t)
 }
 
+// Build builds an enclave with the stand-in.
+func Build(t *testing.T) *sandbox.Enclave {
+	t.Setenv("PATH", Install(t)+":"+os.Getenv("PATH"))
+	return buildEnclave(t)
+}
+
 // WithEachEGo builds an enclave with the stand-in and runs a test with it, and then does the same
 // with the EGo on PATH.
 func WithEachEGo(t *testing.T, test func(*testing.T, *sandbox.Enclave)) {

@@ -1,0 +1,250 @@
+package systemd
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"concordat/tests/fixture"
+	"concordat/tests/manual"
+)
+
+// The units of a server's organisation, in lines for that server.
+const (
+	nodeUnit     = "concordat@$name"
+	followerUnit = "concordat-follow@$name"
+	bothUnits    = nodeUnit + " " + followerUnit
+)
+
+const joinedLine = "this node is part of the service"
+
+// consortium is the three organisations of the manual.
+type consortium struct {
+	t                 *testing.T
+	servers           []*server
+	alice, bob, carol *server
+	proposal          string // the id of the latest one
+}
+
+func TestAConsortiumUnderSystemd(t *testing.T) {
+	t.Parallel()
+	servers := newServers(t, "alice", "bob", "carol")
+	c := &consortium{t: t, servers: servers, alice: servers[0], bob: servers[1], carol: servers[2]}
+	c.runSection("## Found a service")
+	c.awaitHealth()
+	c.runSection("## Deploy your app")
+	for _, event := range []func(){
+		c.moveToUnits, c.restartJournal, c.killUnits, c.rebootOneServer, c.approveByHand,
+		c.upgradePackages, c.cutPower,
+	} {
+		event()
+		c.awaitHealth()
+		fixture.Contains(t, c.alice.run("concordat call /app/notes/1 --as dave"), "pay the rent")
+		c.alice.run(`concordat call /app/notes/2 --as dave -X PUT -d '{"text": "a"}' --receipt new.json
+			concordat receipt verify new.json --service-cert ca_cert.pem; rm new.json`)
+	}
+	c.alice.run("ln -s /var/lib/concordat/alice/node")
+	c.runSection("## Verify a receipt")
+	c.removePackage()
+}
+
+// runSection runs a section of DEPLOY.md, in which comments name the organisations.
+func (c *consortium) runSection(heading string) {
+	for _, step := range blocksOf(c.t, "DEPLOY.md", heading) {
+		var names []string
+		var out string
+		for line := range strings.SplitSeq(strings.TrimSpace(step.Script), "\n") {
+			if list, ok := strings.CutPrefix(line, "# "); ok {
+				names = strings.Split(list, ", ")
+				continue
+			}
+			for _, s := range c.servers {
+				if slices.Contains(names, s.name) {
+					out += c.runLine(s, line) + "\n"
+				}
+			}
+		}
+		if strings.HasSuffix(step.Script, "concordat up\n") {
+			c.alice.awaitLog("terminal", strings.TrimSpace(step.Output))
+		} else {
+			fixture.Equal(c.t, step.Lacks(out), "", "the line that the output lacks")
+		}
+	}
+}
+
+var proposalState = regexp.MustCompile(`(?m)^([0-9a-f]{64}) (Open|Accepted)`)
+
+// runLine does what a reader does with a line of the manual.
+func (c *consortium) runLine(s *server, line string) string {
+	if line == "concordat up" {
+		s.run("systemd-run --unit terminal --same-dir --uid root --property KillMode=mixed " + line)
+		s.awaitLog("terminal", "node started")
+		return ""
+	}
+	if strings.HasPrefix(line, "concordat join ") {
+		line += " --yes"
+	}
+	out := s.run(strings.Replace(line, " ID", " "+c.proposal, 1))
+	if m := proposalState.FindStringSubmatch(out); m != nil {
+		c.proposal = m[1]
+		for _, s := range c.servers { // no reader types faster than a node replicates
+			s.await("concordat gov show " + m[1] + " | grep " + m[2])
+		}
+	}
+	return out
+}
+
+// awaitHealth waits until each organisation finds all nodes and its own follower well.
+func (c *consortium) awaitHealth() {
+	c.t.Helper()
+	for _, s := range c.servers {
+		s.await(`out=$(concordat status) && [[ $out = *"3 of 3 alive"* ]] || { echo "$out"; false; }`)
+	}
+}
+
+// ownLines returns Alice's lines of the manual for any server's organisation.
+func ownLines(step manual.Step) string { return strings.ReplaceAll(step.Script, "alice", "$name") }
+
+// moveToUnits moves one organisation after the other from `concordat up` to the units.
+func (c *consortium) moveToUnits() {
+	blocks := blocksOf(c.t, "DEPLOY.md", "## Run under systemd")
+	for _, s := range c.servers {
+		c.awaitHealth()
+		s.await("concordat follow status | grep 'it signs with its own key'")
+		s.run("systemctl stop terminal")
+		s.run(ownLines(blocks[0]))
+		s.run(ownLines(blocks[1]))
+		s.run("rm -r node")
+		s.exports, _, _ = strings.Cut(ownLines(blocks[2]), "\n")
+		s.awaitLog(nodeUnit, joinedLine)
+		c.awaitHealth()
+		s.await(ownLines(blocks[2]))
+		s.checkConfined(nodeUnit, "concordat")
+		s.checkConfined(followerUnit, "concordat-follow")
+	}
+	c.alice.refuse("runuser -u concordat -- ls /var/lib/concordat-follow/alice", "Permission denied")
+	c.alice.refuse("ls /var/lib/concordat-follow/alice/member*_privk.pem", "No such file")
+	c.alice.refuse("cd /var/lib/concordat-follow/alice; concordat status", "belongs to another user")
+}
+
+// checkConfined checks that a unit's restrictions are in force. In a container, systemd silently
+// leaves out those that it cannot apply, and a test without them would prove little.
+func (s *server) checkConfined(unit, user string) {
+	fixture.Contains(s.t, s.run("cd /proc/"+s.property(unit, "MainPID")+`
+		stat -c 'user %U.' .
+		grep NoNewPrivs status
+		filters() { sed -n 's/^Seccomp_filters://p' "$1"; }
+		test $(filters status) -gt $(filters /proc/1/status)
+		findmnt --tab-file mountinfo --output TARGET,OPTIONS /`),
+		"user "+user+".", "NoNewPrivs:\t1", " ro,")
+}
+
+// restartJournal does what an upgrade of systemd does. The log must go on after it.
+func (c *consortium) restartJournal() {
+	before := c.alice.property(bothUnits, "MainPID")
+	c.alice.run("systemctl daemon-reexec; systemctl restart systemd-journald")
+	fixture.Equal(c.t, c.alice.property(bothUnits, "MainPID"), before)
+	c.alice.run(`echo 'FOLLOW_FLAGS=--listen 127.0.0.1:8500' >/etc/concordat/alice.follow
+		systemctl restart ` + bothUnits)
+	c.alice.await("journalctl -u concordat@alice | grep 'node stopping'")
+	c.alice.awaitLog(nodeUnit, joinedLine)
+	c.alice.await(": </dev/tcp/127.0.0.1/8500")
+}
+
+func (c *consortium) killUnits() {
+	c.bob.run("systemctl kill --kill-whom main --signal KILL " + bothUnits)
+	c.bob.awaitProperty(nodeUnit, "NRestarts", "1")
+	c.bob.awaitProperty(followerUnit, "NRestarts", "1")
+	c.bob.awaitLog(nodeUnit, joinedLine)
+}
+
+func (c *consortium) rebootOneServer() {
+	c.carol.reboot()
+	c.carol.awaitLog(nodeUnit, joinedLine)
+	fixture.Contains(c.t, c.carol.run("journalctl --boot -1 --unit 'concordat*'"),
+		"node stopping", "concordat@carol.service: Deactivated successfully",
+		"concordat-follow@carol.service: Deactivated successfully")
+}
+
+// cutPower kills all processes of all servers, and boots them again.
+func (c *consortium) cutPower() {
+	for _, s := range c.servers {
+		s.cutPower()
+	}
+	for _, s := range c.servers {
+		s.boot()
+	}
+}
+
+// approveByHand recovers while no follower runs. Root's approval leaves a checkpoint in the
+// follower's memory, which the follower must be able to read and to remove.
+func (c *consortium) approveByHand() {
+	for _, s := range c.servers {
+		s.run("systemctl disable " + followerUnit)
+	}
+	c.cutPower()
+	// Alice's command waits for Bob's approval.
+	c.alice.run("concordat recover approve >approve.log 2>&1 &")
+	c.bob.run("concordat recover approve")
+	for _, s := range c.servers[:2] {
+		s.run(`ls "$CONCORDAT_MEMORY"/memory/checkpoints/*-voted.json`)
+		fixture.Equal(c.t, s.run(`stat -c %U "$CONCORDAT_MEMORY"/memory/{checkpoints,losses} | uniq`),
+			"concordat-follow")
+	}
+	for _, s := range c.servers {
+		s.run("systemctl enable --now " + followerUnit)
+		s.await(`! ls "$CONCORDAT_MEMORY"/memory/checkpoints/*-voted.json`)
+	}
+}
+
+// repackScript makes a later version of the package, with another measurement and another unit.
+// tests/e2e/years upgrades between real releases.
+const repackScript = `umask 022
+dpkg-deb --raw-extract /mnt/dist/concordat_*_amd64.deb /tmp/later
+cd /tmp/later
+sed -i '/^Version:/s/$/.1/' DEBIAN/control
+rm -f DEBIAN/md5sums
+echo >>usr/bin/concordat
+sed -i '/^Description=/s/$/, upgraded/' usr/lib/systemd/system/concordat@.service
+dpkg-deb -Znone --build . /srv`
+
+func (c *consortium) upgradePackages() {
+	blocks := blocksOf(c.t, "DEPLOY.md", "### Upgrade the package")
+	c.alice.run(repackScript)
+	for _, s := range c.servers {
+		s.run("ln ../*.deb .")
+	}
+	c.runLine(c.alice, blocks[0].Script)
+	c.runLine(c.bob, "concordat gov vote ID")
+	install, restart, _ := strings.Cut(ownLines(blocks[1]), "\n")
+	// Carol is first. She has not voted, so her follower would alert her to the code of the others.
+	for _, s := range slices.Backward(c.servers) {
+		c.awaitHealth()
+		before := s.property(bothUnits, "MainPID")
+		s.run(install)
+		fixture.Equal(c.t, s.property(bothUnits, "MainPID"), before, "an upgrade restarts nothing")
+		fixture.Contains(c.t, s.property(nodeUnit, "Description"), "upgraded")
+		s.run(restart)
+		s.awaitLog(nodeUnit, joinedLine)
+		for pid := range strings.FieldsSeq(s.property(bothUnits, "MainPID")) {
+			s.run("cmp /proc/" + pid + "/exe /srv/alice/new/usr/bin/concordat")
+		}
+	}
+	c.awaitHealth()
+	c.runLine(c.alice, blocksOf(c.t, "UPGRADE.md", "### End the trial")[0].Script)
+	c.runLine(c.bob, "concordat gov vote ID")
+	c.alice.await("concordat upgrade plan | grep 'The upgrade is complete.'")
+}
+
+// removePackage checks that a removal stops the units, and leaves all that they need.
+func (c *consortium) removePackage() {
+	c.carol.run("apt-get purge -y concordat")
+	for _, unit := range []string{nodeUnit, followerUnit} {
+		fixture.Equal(c.t, c.carol.property(unit, "ActiveState"), "inactive", unit)
+		fixture.Equal(c.t, c.carol.property(unit, "LoadState"), "not-found", unit)
+	}
+	c.carol.run("apt-get install ./*.deb; systemctl start " + bothUnits)
+	c.carol.awaitLog(nodeUnit, joinedLine)
+	c.awaitHealth()
+}
