@@ -60,9 +60,9 @@ func (m *Memory) File() string { return filepath.Join(m.dir, m.root) }
 // forksDir returns the folder of the proofs that the follower found.
 func (m *Memory) forksDir() string { return filepath.Join(m.dir, memoryForks) }
 
-// makeGuardFolders makes the folders in which a Guard writes. Otherwise a command of root would make
-// them, and a follower with a user of its own could not read or remove the files in them. If the
-// memory cannot be written, the next root raises an alert.
+// makeGuardFolders makes the folders in which a Guard writes. Otherwise a command of root would
+// make them, and a follower with a user of its own could not read or remove the files in them.
+// If the memory cannot be written, the next root raises an alert.
 func (m *Memory) makeGuardFolders() {
 	for _, name := range []string{memoryLosses, memoryCheckpoints} {
 		_ = os.MkdirAll(filepath.Join(m.dir, name), 0o755)
