@@ -129,7 +129,8 @@ func TestARecoveryDoesNotWaitForAFileWithoutFurtherErasures(t *testing.T) {
 
 func foreignFile(era uint64) sealedFile {
 	var key keyring.Secret
-	f := keyring.File{Name: keyring.Name{ID: keyring.IDOf(key), Era: era}, Ring: keyring.NewRing(key)}
+	f := keyring.File{Name: keyring.Name{ID: keyring.IDOf(key), Era: era},
+		Ring: keyring.NewRing(key)}
 	return sealedFile{f.Name, f.Seal(key)}
 }
 
