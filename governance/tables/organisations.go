@@ -13,8 +13,8 @@ const ReservedSeatsTable = "public:ccf.gov.nodes.reserved_seats"
 // ReservedSeats is the handle of ReservedSeatsTable.
 var ReservedSeats = Bytes{ReservedSeatsTable}
 
-// FormerMembersTable and ThresholdBehindTable are Concordat's own, and only the constitution acts
-// on them. The first has a row for each member who left. The second has the recovery threshold
+// FormerMembersTable and ThresholdBehindTable are Concordat's own, and only the constitution writes
+// them. The first has a row for each member who left. The second has the recovery threshold
 // while that is to be more than half of the members, and too few are active to raise it.
 const (
 	FormerMembersTable   = "public:ccf.gov.members.former"
