@@ -1,6 +1,10 @@
 package app
 
-import "concordat/js-apps/erasure"
+import (
+	"sync/atomic"
+
+	"concordat/js-apps/erasure"
+)
 
 // ErasureStatus describes the last erasure of a subject. Its times are milliseconds since 1970.
 type ErasureStatus = erasure.Status
@@ -98,8 +102,13 @@ type ErasableMap[V any] struct {
 	value Codec[V]
 }
 
-// NewErasableMap returns the map of a table. It has no cost, and may be a package's variable.
+// hasErasableMap is set once the program has made one.
+var hasErasableMap atomic.Bool
+
+// NewErasableMap returns the map of a table. If it is called before Main, as for a package's
+// variable, the program's command dev switches erasure on.
 func NewErasableMap[V any](name string, value Codec[V]) ErasableMap[V] {
+	hasErasableMap.Store(true)
 	return ErasableMap[V]{NewMap(name, Bytes, Bytes), value}
 }
 

@@ -12,5 +12,6 @@ import (
 // runCommandLine runs concordat's whole command line, and returns the exit code.
 func runCommandLine(name string, app native.Build, builtins ...native.Builtin) int {
 	std := cli.Stdio{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}
-	return cli.Program{Name: name, App: app, Builtins: builtins}.Main(os.Args[1:], std, os.Getenv)
+	program := cli.Program{Name: name, App: app, Builtins: builtins, Erasure: hasErasableMap.Load()}
+	return program.Main(os.Args[1:], std, os.Getenv)
 }

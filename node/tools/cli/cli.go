@@ -55,6 +55,8 @@ type Stdio = cmdutil.Stdio
 type Program struct {
 	Name string       // of the executable, in help and version
 	App  native.Build // nil for concordat itself
+	// Erasure says that App has erasable data, which dev then switches on.
+	Erasure bool
 	// Builtins are the applications that members may switch on.
 	Builtins native.Builtins
 	// Devices give access to the machine, Kernel has its folders /proc and /sys, and Verifiers

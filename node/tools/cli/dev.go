@@ -220,7 +220,7 @@ func (a *app) runDev(ctx context.Context, f devFlags, args []string) error {
 		Members: f.members, Builtin: f.builtin,
 		Users: f.users, Port: f.port, Constitution: texts,
 		SignatureDelay: f.delay, Binary: binary, Progress: l.Remark, Observe: l.ConsumeEvents,
-		Adjust: sandbox.ServeFiles, Web: f.web,
+		Adjust: sandbox.ServeFiles, Web: f.web, Erasure: a.program.Erasure, DetectErasure: true,
 	})
 	if ctx.Err() != nil && s == nil {
 		l.Remark("stopped before the service was open")

@@ -23,6 +23,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
+	"concordat/js-apps/erasure"
 	"concordat/js-apps/events"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
@@ -155,12 +156,15 @@ func (p *ledgerPrefix) explainMissingRequest() string {
 			return "it is a request of governance: `concordat ledger show DIR --governance --replay` runs those again"
 		}
 	}
+	if _, ok := p.writes.Map(erasure.SubjectsTable); ok {
+		return "it adds or erases a subject, and `concordat dev` keeps no request that uses erasable data"
+	}
 	if !slices.ContainsFunc(p.writes, func(w ledger.MapWrites) bool {
 		return !isFrameworkTable(w.Name)
 	}) {
 		return "the service wrote it itself, without a request"
 	}
-	return "its request was not kept: `concordat dev` keeps those to the JavaScript app that wrote something, the newest of them"
+	return "its request was not kept: `concordat dev` keeps those to the JavaScript app that wrote something, the newest of them, unless they used erasable data"
 }
 
 // isFrameworkTable reports whether a table belongs to the service or its governance.

@@ -184,7 +184,7 @@ func replayLedger(ctx context.Context, d *chunk.Dir, id ledger.TxID,
 		if e.Seqno == id.Seqno {
 			p.entry = c.Entry
 			p.writes = slices.DeleteFunc(slices.Clone(c.Writes), func(m ledger.MapWrites) bool {
-				return m.Name == tables.AuthorityKeyTable
+				return hasServiceKeys(m.Name)
 			})
 			return errDone
 		}

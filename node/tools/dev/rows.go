@@ -71,11 +71,15 @@ func Rows(ctx context.Context, dirs []string, recoveryKeys [][]byte, name string
 // serviceTablePrefix is the beginning of the names of the service's tables.
 const serviceTablePrefix = "public:ccf."
 
-// tableNames returns the names of all tables, those of the application first. No tool shows the
-// key of the authority.
+// hasServiceKeys reports whether a table has keys that no tool shows.
+func hasServiceKeys(table string) bool {
+	return table == tables.AuthorityKeyTable || table == tables.KeyringSecretsTable
+}
+
+// tableNames returns the names of all tables, those of the application first.
 func tableNames(tx *kv.Tx) (list []string) {
 	for _, m := range tx.Maps() {
-		if m.Name != tables.AuthorityKeyTable {
+		if !hasServiceKeys(m.Name) {
 			list = append(list, m.Name)
 		}
 	}

@@ -185,7 +185,7 @@ func (e *Event) addTrace(t *js.Trace) {
 			e.Failure.Reason, e.Failure.Trace = f.Details.Reason, f.Details.Trace
 		}
 	}
-	if e.TxID != "" {
+	if e.TxID != "" && !t.Erasable { // no erasure would reach the journal
 		e.Call = &Call{
 			Module: t.Endpoint.Module, Function: t.Endpoint.Function, Route: t.Endpoint.Route,
 			Reuse: t.Endpoint.ReuseKey, Await: t.Endpoint.Await, Web: t.WebGlobals,

@@ -58,6 +58,9 @@ type Options struct {
 	// Builtin names a built-in application to switch on, in place of App. BuiltinSettings is JSON;
 	// "" means settings that work at once, and that are only for development.
 	Builtin, BuiltinSettings string
+	// Erasure lets members vote for set_erasure. DetectErasure does so once an app names
+	// concordat.erasure.
+	Erasure, DetectErasure bool
 	// Web is what web pages need. The caller runs its issuer.
 	Web Web
 	// Enclave, if set, runs the nodes instead of Binary. They report nothing to Observe.
@@ -180,8 +183,8 @@ func (s *Sandbox) awaitOpen(ctx context.Context) error {
 			return err
 		}
 	}
-	if !s.opts.Lasting {
-		return nil
+	if err := s.provideErasure(ctx, s.app); err != nil || !s.opts.Lasting {
+		return err
 	}
 	return s.writeAuthority(ctx)
 }
@@ -328,6 +331,9 @@ func (s *Sandbox) PassProposal(ctx context.Context, via *Node, actions ...Action
 func (s *Sandbox) Deploy(ctx context.Context, b *bundle.Bundle) error {
 	via, err := s.FirstLiveNode()
 	if err != nil {
+		return err
+	}
+	if err := s.provideErasure(ctx, b); err != nil {
 		return err
 	}
 	if err := s.recordApp(nil); err != nil { // a crash may leave either app

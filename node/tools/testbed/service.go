@@ -18,6 +18,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
 	"concordat/js-apps/bundle"
+	"concordat/js-apps/erasure"
 	"concordat/ledger/answer"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/kv"
@@ -46,6 +47,7 @@ type Service struct {
 	ledger   *memoryLedger
 	apps     *api.Apps
 	models   memoryModels
+	keyring  erasure.Node
 	frontend *frontend.Frontend
 	log      *slog.Logger
 	clock    atomic.Int64       // milliseconds since 1970
@@ -57,6 +59,7 @@ var discardLog = slog.New(slog.DiscardHandler)
 // Start deploys an application on an empty ledger. Unless it fails, the caller must call Close.
 func Start(ctx context.Context, c Config) (s *Service, err error) {
 	s = &Service{apps: api.NewApps(), holders: map[string]*Caller{}, models: memoryModels{}}
+	s.keyring = newMemoryKeyring()
 	s.clock.Store(startTime.UnixMilli())
 	if s.ledger, err = newMemoryLedger(s.Now); err != nil {
 		return nil, err
@@ -87,7 +90,7 @@ func (s *Service) deploy(c Config) error {
 	}
 	front, err := frontend.New(frontend.Config{
 		Actors: []frontend.Actor{actor}, Ledger: func() frontend.Ledger { return s.ledger },
-		Receipt: s.ledger.history.Receipt, Clock: s.readClock, Log: c.Log,
+		Receipt: s.ledger.history.Receipt, Clock: s.readClock, Erasure: s.keyring, Log: c.Log,
 		Observe: func(*frontend.Context) {}, // as in a sandbox, the log then has a panic's value
 	})
 	if err != nil {

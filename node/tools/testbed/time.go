@@ -37,7 +37,8 @@ func (s *Service) Now() time.Time { return time.UnixMilli(s.clock.Load()).UTC() 
 
 func (s *Service) readClock() (time.Time, error) { return s.Now(), nil }
 
-// SetTime moves the clock. On the way each job runs at its own time, and events expire.
+// SetTime moves the clock. On the way each job runs at its own time, events expire, and erasures
+// become complete.
 func (s *Service) SetTime(to time.Time) ([]JobRun, error) {
 	if err := s.checkTime(to); err != nil {
 		return nil, err
@@ -58,11 +59,14 @@ func (s *Service) SetTime(to time.Time) ([]JobRun, error) {
 		runs = append(runs, run)
 	}
 	s.clock.Store(to.UnixMilli())
-	return runs, s.deleteExpiredEvents()
+	return runs, errors.Join(s.completeErasures(), s.deleteExpiredEvents())
 }
 
 // runJob runs a job, and plans the next if it recurs.
 func (s *Service) runJob(job jobs.Job) (JobRun, error) {
+	if err := s.completeErasures(); err != nil { // the job may ask for their status
+		return JobRun{}, err
+	}
 	r, err := s.frontend.RunJob(s.ctx, job)
 	if err = errors.Join(err, s.ctx.Err()); err != nil {
 		return JobRun{}, err

@@ -141,13 +141,15 @@ for (const [language, flags] of Object.entries({ js: [], ts: ["--typescript"] })
   });
 }
 
-test("the invoice sample has the types of a new app", () => {
-  const dir = newApp("invoices");
-  for (const folder of ["src", "test"]) {
-    cpSync(resolve("../../js-apps/invoices", folder), join(dir, folder), { recursive: true });
-  }
-  compile(dir);
-});
+for (const sample of ["invoices", "customers"]) {
+  test(`the sample ${sample} has the types of a new app`, () => {
+    const dir = newApp(sample);
+    for (const folder of ["src", "test"]) {
+      cpSync(resolve("../../js-apps", sample, folder), join(dir, folder), { recursive: true });
+    }
+    compile(dir);
+  });
+}
 
 test("zod, valibot, uuid, nanoid and @noble/hashes run unmodified", () => {
   const dir = newApp("packages", "--typescript");
