@@ -151,6 +151,9 @@ func (k *Keeper) Status(ctx context.Context, isLocal bool) (s keyring.Status, er
 	defer tx.Release()
 	s.MaxErasures, s.Generation = erasure.MaxErasures, keyring.ReadGeneration(tx)
 	if record, ok := keyring.ReadRecord(tx); ok {
+		if isLocal && record.Ready && k.keys.Load() == nil {
+			s.Nodes[0].Loaded = false // requests get the keys only in the next round
+		}
 		if s.Record = &record; hasPrivateState {
 			addRetention(&s, tx)
 		}
