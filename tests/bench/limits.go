@@ -31,6 +31,10 @@ var limits = map[string][]page.Limit{
 		{Row: "page of 1,000 entries", Column: "ratio", Most: 0.08},
 		{Row: "registration", Column: "ratio", Most: 1.8},
 	},
+	"erasure": {
+		{Row: "sealed ÷ plain", Column: "ratio", Most: 1.25},
+		{Row: "p99 beside erasures", Column: "ratio", Most: maxTimeRatio},
+	},
 	"paths": {
 		{Row: "read of any of a million keys", Column: "ratio", Most: 1.8},
 	},

@@ -261,6 +261,9 @@ func (c *Cluster) Nodes() []*sandbox.Node {
 // All returns all nodes that ever ran.
 func (c *Cluster) All() []*sandbox.Node { return c.box.Nodes() }
 
+// EnableErasure lets members vote for set_erasure, and waits until the nodes can seal.
+func (c *Cluster) EnableErasure(ctx context.Context) error { return c.box.EnableErasure(ctx) }
+
 // unpausedNodes returns the nodes that can answer.
 func (c *Cluster) unpausedNodes() []*sandbox.Node {
 	var list []*sandbox.Node
