@@ -37,10 +37,12 @@ var (
 )
 
 // Keys are what a node needs to seal and open. The ring has at least all leaves that no committed
-// transaction has punctured.
+// transaction has punctured. The fields never change: another ring needs new Keys.
 type Keys struct {
 	Ring    *keyring.Ring
 	NameKey keyring.Secret
+
+	seeds seedCache
 }
 
 // Node is what a Session needs from the node. Any goroutine may use it.
@@ -69,6 +71,7 @@ type Session struct {
 	needsView    bool
 	lacksKeyring bool
 	touched      touchedSubjects
+	rowBuffer    [subjectRowSize]byte
 }
 
 // RequiredView returns the view in which the transaction must be sequenced, or 0 for any. Only the
@@ -112,7 +115,7 @@ func (s *Session) Seal(id SubjectID, value []byte) ([]byte, error) {
 	if err := s.loadKeys(); err != nil {
 		return nil, err
 	}
-	row := readSubject(s.Tx, id)
+	row := s.readSubject(id)
 	key, ok := s.keyOf(id, row)
 	if !ok {
 		var err error
@@ -168,7 +171,7 @@ func (s *Session) SealForTouched(value []byte) (sealed []byte, ok bool, err erro
 // findKeys appends the keys for some references. It returns false if one of them is gone.
 func (s *Session) findKeys(keys []subjectKey, refs []keyRef) ([]subjectKey, bool) {
 	for _, ref := range refs {
-		key, ok := s.keyOf(ref.subject, readSubject(s.Tx, ref.subject))
+		key, ok := s.keyOf(ref.subject, s.readSubject(ref.subject))
 		if !ok || key.leaf != ref.leaf {
 			return nil, false
 		}
@@ -183,6 +186,6 @@ func (s *Session) keyOf(id SubjectID, row subjectRow) (subjectKey, bool) {
 	if row.leaf == noLeaf {
 		return subjectKey{}, false
 	}
-	seed, ok := s.keys.Ring.Seed(row.leaf)
+	seed, ok := s.keys.seedOf(row.leaf)
 	return subjectKey{keyRef{id, row.leaf}, seed, row.salt}, ok
 }

@@ -32,8 +32,8 @@ type subjectRow struct {
 	salt [saltSize]byte
 }
 
-func readSubject(tx *kv.Tx, id SubjectID) subjectRow {
-	row, _ := tx.Map(SubjectsTable).Get(id[:])
+func (s *Session) readSubject(id SubjectID) subjectRow {
+	row, _ := s.Tx.Map(SubjectsTable).GetInto(s.rowBuffer[:], id[:])
 	if len(row) < subjectRowSize {
 		return subjectRow{}
 	}
@@ -90,7 +90,7 @@ func (s *Session) Erase(id SubjectID) (bool, error) {
 		return false, ErrReadOnly
 	}
 	s.currentStripe(id)
-	row := readSubject(s.Tx, id)
+	row := s.readSubject(id)
 	if row.leaf == noLeaf {
 		return false, nil
 	}
@@ -132,7 +132,7 @@ type Status struct {
 
 // Status returns how far the last erasure of a subject has come, also if it has a new key since.
 func (s *Session) Status(id SubjectID) Status {
-	generation := readSubject(s.Tx, id).erasure
+	generation := s.readSubject(id).erasure
 	if generation == 0 {
 		return Status{State: None}
 	}

@@ -39,9 +39,15 @@ type subjectKey struct {
 }
 
 // touchedSubjects is a set that stops growing once it has more than MaxTouched.
-type touchedSubjects struct{ refs []keyRef }
+type touchedSubjects struct {
+	refs  []keyRef
+	first [1]keyRef // spares most runs an allocation
+}
 
 func (t *touchedSubjects) add(ref keyRef) {
+	if t.refs == nil {
+		t.refs = t.first[:0]
+	}
 	if len(t.refs) <= MaxTouched && !slices.Contains(t.refs, ref) {
 		t.refs = append(t.refs, ref)
 	}

@@ -218,5 +218,9 @@ func (k *Keeper) publishKeys() {
 		k.keys.Store(nil)
 		return
 	}
-	k.keys.Store(&erasure.Keys{Ring: k.ring, NameKey: k.committed.secrets.nameKey})
+	// Keys that stay retain their cache.
+	nameKey := k.committed.secrets.nameKey
+	if keys := k.keys.Load(); keys == nil || keys.Ring != k.ring || keys.NameKey != nameKey {
+		k.keys.Store(&erasure.Keys{Ring: k.ring, NameKey: nameKey})
+	}
 }
