@@ -44,7 +44,8 @@ func (r sectionRun) printErasure(w io.Writer) error {
 		for _, op := range []string{opRead, opWrite} {
 			g := newCostRatio("sealed ÷ plain " + op + ": " + app[0])
 			if r.selects(g.name) {
-				g.err = r.compareRequests(g, s, e.requests(op, app[1]), e.requests(op, app[1]+"-sealed"))
+				g.err = r.compareRequests(g, s, e.requests(op, app[1]),
+					e.requests(op, app[1]+"-sealed"))
 				list = append(list, g)
 			}
 		}
@@ -128,7 +129,8 @@ func (e *erasureRun) printTail(w io.Writer) error {
 	}
 	page.Head(w, "other requests", "µs", "÷ µs", "ratio")
 	for _, g := range rows {
-		page.Row(w, g.name, machine.Median(g.cost[1]), machine.Median(g.cost[0]), page.Spread(g.ratios))
+		page.Row(w, g.name, machine.Median(g.cost[1]), machine.Median(g.cost[0]),
+			page.Spread(g.ratios))
 	}
 	return nil
 }
