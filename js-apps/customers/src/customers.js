@@ -18,7 +18,9 @@ const MAX_NAME_LENGTH = 200;
 
 export const check = forCustomer((id, request) => {
   const input = parseCheck(request);
-  if (!input) return failure(400, "InvalidInput", 'Send a name, and the result "passed" or "failed".');
+  if (!input) {
+    return failure(400, "InvalidInput", 'Send a name, and the result "passed" or "failed".');
+  }
   // A request that was delayed must not bring an erased customer back.
   if (isErased(id)) return explainAbsence(id);
   const bank = bankOf(request);
@@ -40,7 +42,7 @@ export const erase = forCustomer((id, request) => {
   const banks = decodeChecks(checks.get(id)).map(({ bank }) => bank);
   if (banks.length === 0) return explainAbsence(id);
   if (!banks.includes(bankOf(request))) {
-    return failure(403, "AuthorizationFailed", "Only a bank that has checked a customer may erase.");
+    return failure(403, "AuthorizationFailed", "Your bank has not checked this customer.");
   }
   concordat.erasure.erase(id);
   checks.delete(id); // This only frees the space.

@@ -244,8 +244,8 @@ func TestTheRowOfAKeyDoesNotDependOnAnErasableBody(t *testing.T) {
 		w.expect("/write/1", code, "200", keyHeader, "k")
 		fixture.Check(t, w.s.Update(func(tx *kv.Tx) error {
 			row, _ := tx.Map(idempotency.Table).Get(make([]byte, 4))
-			end := bytes.Index(row, []byte(idempotency.AliasesHeader)) + len(idempotency.AliasesHeader)
-			digests = hex.EncodeToString(row[:end+4+64])
+			before, aliases, _ := bytes.Cut(row, []byte(idempotency.AliasesHeader))
+			digests = hex.EncodeToString(before) + string(aliases[:4+64])
 			tx.Map(idempotency.Table).Clear()
 			return nil
 		}))

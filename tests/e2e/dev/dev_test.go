@@ -21,7 +21,7 @@ import (
 	"concordat/tests/service"
 )
 
-func TestMain(m *testing.M) { service.Main(m) }
+func TestMain(m *testing.M) { service.Main(m, runErasableProgram) }
 
 // terminalOutput is a terminal: its output so far, and how much of it was read.
 type terminalOutput struct {
