@@ -29,7 +29,7 @@ func newErasableTable(i *runtime.Isolate, _ runtime.Value, args []runtime.Value)
 // erasableTableMethod checks the right to the table of this, as the method of a KV handle does.
 func erasableTableMethod(name string, args int, writes bool,
 	f func(erasureCall, *openTable) runtime.Value) hostFunction {
-	return newHostFunction(name, args, requireArgs(args, withSubject(func(c erasureCall) runtime.Value {
+	method := func(c erasureCall) runtime.Value {
 		slot, _ := c.it.iso.Slot(c.this)
 		h, ok := slot.(*tableHandle)
 		if !ok {
@@ -40,7 +40,8 @@ func erasableTableMethod(name string, args int, writes bool,
 			return runtime.Exception
 		}
 		return f(c, t)
-	})))
+	}
+	return newHostFunction(name, args, requireArgs(args, withSubject(method)))
 }
 
 func erasableGet(c erasureCall, t *openTable) runtime.Value {
