@@ -18,7 +18,7 @@ const maxKeyringStatus = 16 << 10
 // Keyring has this node's files of the keyring.
 type Keyring interface {
 	LocalStatus() keyring.NodeStatus
-	ReadFile(keyring.Name) ([]byte, error)
+	FileForPeer(keyring.Name) ([]byte, error)
 	// IsFetching reports whether the service needs a keyring that this node has not stored.
 	IsFetching() bool
 }
@@ -57,7 +57,7 @@ func (s peerServer) handleKeyring(_ context.Context, _ *channel.Remote, _ peer.L
 	if err := name.UnmarshalText(req); err != nil {
 		return err
 	}
-	file, err := s.cfg.Keyring().ReadFile(name)
+	file, err := s.cfg.Keyring().FileForPeer(name)
 	if err != nil {
 		return err
 	}

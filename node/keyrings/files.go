@@ -78,10 +78,10 @@ func (k *Keeper) ServedFile(name keyring.Name) []byte {
 
 var errNoCopy = errors.New("the node has no good copy of that keyring")
 
-// ReadFile returns a file for another node, also one that is only on the disk. In place of a
+// FileForPeer returns a file for another node, also one that is only on the disk. In place of a
 // replaced file it returns the current one: while erasures go on, the names that a slow poll has
 // gathered are always out of date.
-func (k *Keeper) ReadFile(name keyring.Name) ([]byte, error) {
+func (k *Keeper) FileForPeer(name keyring.Name) ([]byte, error) {
 	if file := k.ServedFile(name); file != nil {
 		return file, nil
 	}

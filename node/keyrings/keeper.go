@@ -43,7 +43,7 @@ type Peers interface {
 	FileSources() []string
 	// Voters returns the present group and, during a change, the old one; false on a backup.
 	Voters() (voters, outgoing []string, ok bool)
-	// FetchKeyringStatus and FetchKeyring call LocalStatus and ReadFile of another node.
+	// FetchKeyringStatus and FetchKeyring call LocalStatus and FileForPeer of another node.
 	FetchKeyringStatus(ctx context.Context, node string) (keyring.NodeStatus, error)
 	FetchKeyring(ctx context.Context, node string, name keyring.Name) ([]byte, error)
 }

@@ -74,7 +74,7 @@ func (k *Keeper) openOffer(ctx context.Context, o offer) (*keyring.File, error) 
 	var content []byte
 	var err error
 	if o.node == k.cfg.NodeID {
-		content, err = k.ReadFile(o.name)
+		content, err = k.FileForPeer(o.name)
 	} else {
 		content, err = k.cfg.Peers.FetchKeyring(ctx, o.node, o.name)
 	}

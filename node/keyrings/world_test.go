@@ -214,7 +214,7 @@ func (n *testNode) FetchKeyringStatus(_ context.Context, id string) (keyring.Nod
 }
 
 func (n *testNode) FetchKeyring(_ context.Context, id string, name keyring.Name) ([]byte, error) {
-	return n.w.nodes[id[0]-'0'].ReadFile(name)
+	return n.w.nodes[id[0]-'0'].FileForPeer(name)
 }
 
 func (n *testNode) session(tx *kv.Tx) *erasure.Session {
