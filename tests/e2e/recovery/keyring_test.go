@@ -113,7 +113,7 @@ func TestARecoveryWithoutTheKeyringNeedsAnOverrideAndAVote(t *testing.T) {
 		Contains(`"set_erasure":{"grace_seconds":604800}`)
 }
 
-// Only a folder that nobody has named yet has the keyring.
+// Only a folder that no command has named yet has the keyring.
 func TestRecoverStartLooksForTheKeyring(t *testing.T) {
 	t.Parallel()
 	alice := orgs.New(t, "alice")[0]
