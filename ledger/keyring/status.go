@@ -60,7 +60,7 @@ type Status struct {
 	Erasures    uint64 `json:"erasures"`
 	Completed   uint64 `json:"completed"`
 	MaxErasures uint64 `json:"max_erasures"`
-	// Nodes are the trusted nodes, and Members the active members.
+	// Nodes are the trusted nodes, and Members the members who must report.
 	Nodes   []NodeStatus   `json:"nodes,omitempty"`
 	Members []MemberStatus `json:"members,omitempty"`
 }
