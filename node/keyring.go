@@ -1,14 +1,12 @@
 package node
 
 import (
-	"cmp"
 	"time"
 
 	"concordat/consensus"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/kv"
-	"concordat/node/config"
 	"concordat/node/keyrings"
 )
 
@@ -27,8 +25,7 @@ func (n *Node) newKeyringKeeper() *keyrings.Keeper {
 	o := &n.opts
 	return keyrings.New(keyrings.Config{
 		NodeID: n.ID(), FS: chunk.OS, Peers: n.cluster,
-		Dir: cmp.Or(o.resolvePath(o.Config.Keyring.Directory),
-			config.KeyringBeside(o.resolvePath(o.Config.Ledger.Directory))),
+		Dir: o.resolvePath(o.configDir().KeyringDir(o.Config)),
 		Ledger: func() keyrings.Ledger {
 			if r := n.currentReplica(); r != nil {
 				return keyringLedger{r}

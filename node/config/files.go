@@ -25,6 +25,18 @@ func ModelsBeside(ledger string) string { return filepath.Join(ledger, "..", "mo
 // KeyringBeside returns the default folder of the keyring for a folder of the ledger.
 func KeyringBeside(ledger string) string { return filepath.Join(ledger, "..", "keyring") }
 
+// KeyringDir returns keyring.directory or its default, as a path of the configuration. If the
+// ledger is in the node's folder itself, so is the keyring: the node may use nothing beside that.
+func (f Folder) KeyringDir(n *Node) string {
+	switch {
+	case n.Keyring.Directory != "":
+		return n.Keyring.Directory
+	case f.isNamedBy(n.Ledger.Directory):
+		return "keyring"
+	}
+	return KeyringBeside(n.Ledger.Directory)
+}
+
 // maxNamedFileSize bounds each file that the configuration names, in bytes.
 const maxNamedFileSize = 64 << 20
 

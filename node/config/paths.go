@@ -23,7 +23,7 @@ type keyedPath struct {
 
 // configuredPaths returns the values of all keys with the option "path", and the folders that
 // follow from the ledger's. Only a node that may found a service reads command.start.
-func (n *Node) configuredPaths() []keyedPath {
+func (f Folder) configuredPaths(n *Node) []keyedPath {
 	used := *n
 	if used.Command.Type != "Start" && used.Command.Type != "Auto" {
 		used.Command.Start = Start{}
@@ -31,9 +31,7 @@ func (n *Node) configuredPaths() []keyedPath {
 	if used.Models.Directory == "" {
 		used.Models.Directory = ModelsBeside(used.Ledger.Directory)
 	}
-	if used.Keyring.Directory == "" {
-		used.Keyring.Directory = KeyringBeside(used.Ledger.Directory)
-	}
+	used.Keyring.Directory = f.KeyringDir(n)
 	return collectPaths("", reflect.ValueOf(used), false)
 }
 
@@ -87,14 +85,11 @@ func (e *OutsideError) Error() string {
 // through a link. It also looks at the links in the folders that the configuration names. It cannot
 // see links that are made later: only a mount with nosymfollow stops those.
 func (f Folder) Confine(n *Node) error {
-	root, err := filepath.Abs(string(f))
-	if err == nil {
-		root, err = filepath.EvalSymlinks(root)
-	}
+	root, err := f.resolve()
 	if err != nil {
 		return fmt.Errorf("the node's folder: %w: start the node in a folder that it can read", err)
 	}
-	for _, p := range n.configuredPaths() {
+	for _, p := range f.configuredPaths(n) {
 		outside, err := findOutside(root, p.name)
 		if err != nil {
 			return fmt.Errorf("%s: %w: name a path that this node can follow", p.key, err)
@@ -104,6 +99,22 @@ func (f Folder) Confine(n *Node) error {
 		}
 	}
 	return nil
+}
+
+// resolve returns the folder's absolute path, without links.
+func (f Folder) resolve() (string, error) {
+	root, err := filepath.Abs(string(f))
+	if err != nil {
+		return "", err
+	}
+	return filepath.EvalSymlinks(root)
+}
+
+// isNamedBy reports whether a path of the configuration leads to the folder itself.
+func (f Folder) isNamedBy(name string) bool {
+	root, err := f.resolve()
+	target, _ := Folder(f.Path(name)).resolve()
+	return err == nil && target == root
 }
 
 // findOutside returns the name if it leaves root, else a link below it that does, else "".

@@ -147,6 +147,19 @@ func TestTheDefaultFolderOfModelsIsConfined(t *testing.T) {
 	fixture.Check(t, folder.Confine(n))
 }
 
+// Configurations of 0.4.0 have no keyring.directory, and a measured node must still start with them.
+func TestTheDefaultFolderOfTheKeyringStaysInTheFolder(t *testing.T) {
+	folder, above := linkedFolder(t)
+	for ledger, want := range map[string]string{
+		"ledger": "keyring", "data/ledger": "data/keyring", folder + "/ledger": folder + "/keyring",
+		".": "keyring", "config/..": "keyring", folder: "keyring", above + "/alias": "keyring",
+	} {
+		n := startConfig()
+		n.Ledger.Directory = ledger
+		fixture.Equal(t, Folder(folder).KeyringDir(n), want, ledger)
+	}
+}
+
 // Operators change only command.type when a founder joins again.
 func TestAJoiningNodeIgnoresTheFilesOfTheStart(t *testing.T) {
 	n := startConfig()

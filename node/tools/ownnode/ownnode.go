@@ -59,8 +59,8 @@ func KeyringDirs(dir string) []string {
 	if dir == "" || c == nil {
 		return nil
 	}
-	folder := cmp.Or(c.Keyring.Directory, config.KeyringBeside(c.Ledger.Directory))
-	return []string{config.Folder(dir).Path(folder)}
+	folder := config.Folder(dir)
+	return []string{folder.Path(folder.KeyringDir(c))}
 }
 
 // readConfig returns nil if the folder has no valid configuration of a node.
