@@ -39,6 +39,7 @@ func TestNewMakesEveryAction(t *testing.T) {
 		action.Text: "https://x.example", action.Switch: "true", action.Name: "a-1",
 		action.ID: paddedID("2f1a"), action.Time: "2026-01-31", action.List: "a,b",
 		action.Data:        "role=teller",
+		action.Period:      "7d",
 		action.Numbers:     "boot_loader=4,tee=0,snp=22,microcode=213",
 		action.Certificate: dir + "/erin_cert.pem", action.Identity: dir + "/erin_cert.pem",
 		action.Key: dir + "/erin_enc_pubk.pem", action.Script: "",
