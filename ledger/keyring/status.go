@@ -77,9 +77,9 @@ type NodeStatus struct {
 	// Files are the verified files on its disk, and Damaged the others.
 	Files   []Name `json:"files,omitempty"`
 	Damaged []Name `json:"damaged,omitempty"`
-	// DiskError: the node cannot list, write or remove its files. Its log says why.
+	// DiskError: the node cannot list, write or remove its files, or their folder hangs.
 	DiskError bool `json:"disk_error,omitempty"`
-	// BackupFiles are those that backups have reported to the node since its start.
+	// BackupFiles are those that backups have reported to the node.
 	BackupFiles []Name `json:"backup_files,omitempty"`
 	// RetainsSince and BackupRetainsSince are as in MemberStatus.
 	RetainsSince       uint64 `json:"retains_since,omitempty"`

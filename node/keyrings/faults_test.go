@@ -3,6 +3,7 @@ package keyrings
 import (
 	"context"
 	"io/fs"
+	"strings"
 	"testing"
 	"time"
 
@@ -263,19 +264,93 @@ func TestAClockThatWasAheadInARecoveryDelaysTheExpiry(t *testing.T) {
 	fixture.Equal(t, len(keyring.Expired(files, w.now.Add(25*time.Hour))), 1)
 }
 
-func TestANodeDoesNotAnswerForForgottenBackupsOrRenamedFiles(t *testing.T) {
+// newWorldWithBackup has an erasure that only a backup of node 2 holds up.
+func newWorldWithBackup(t *testing.T) *world {
 	w := newEnabledWorld(t)
-	older := w.currentFile()
-	report := keyring.Report{Current: older.name, Files: []keyring.Name{older.name}}
+	older := w.currentFile().name
+	report := keyring.Report{Current: older, Files: []keyring.Name{older}}
 	fixture.Check(t, w.nodes[2].ObserveBackup("s3", report.Marshal()))
-	w.nodes[2].disk.Put(testDir+"/copy", older.content)
 	w.seal("ann")
 	w.erase("ann")
 	w.settle()
 	w.report("alice")
 	w.report("bob")
+	return w
+}
+
+func TestABackupHoldsUpAnErasureAcrossAPowerCut(t *testing.T) {
+	w := newWorldWithBackup(t)
+	fixture.Check(t, w.nodes[2].disk.Remove(testDir+"/"+backupsFile))
+	w.settle() // the node writes the file again
+	w.restart(2, w.nodes[2].disk.SyncedOnly())
+	withdrawal := keyring.Report{Current: w.currentFile().name}.Marshal()
+	fixture.Fails(t, w.nodes[2].ObserveBackup("s3", withdrawal), "has not read its folder")
+	w.settle()
 	fixture.Equal(t, w.status().Completed, 0)
-	w.restart(2, w.nodes[2].disk)
+
+	fixture.Check(t, w.nodes[2].ObserveBackup("s3", withdrawal))
+	w.nodes[2].round()
+	w.restart(2, w.nodes[2].disk.SyncedOnly())
 	w.settle()
 	fixture.Equal(t, w.status().Completed, 1)
+}
+
+func TestDamagedReportsOfBackupsCompleteNothing(t *testing.T) {
+	for _, content := range []string{
+		"", "null", `{"s3":["x"]}`, "{}" + strings.Repeat(" ", maxBackupsFileSize),
+	} {
+		w := newWorldWithBackup(t)
+		bob := w.seal("bob")
+		w.nodes[2].disk.Put(testDir+"/"+backupsFile, []byte(content))
+		w.restart(2, w.nodes[2].disk)
+		w.settle()
+		w.expect(bob, "bob")
+		fixture.Fails(t, w.nodes[2].lastErr, errBackupsDamaged)
+		fixture.Equal(t, w.status().Completed, 0)
+		fixture.Check(t, w.nodes[2].disk.Remove(testDir+"/"+backupsFile))
+		w.settle()
+		fixture.Equal(t, w.status().Completed, 1)
+	}
+}
+
+func TestANodeDoesNotAnswerForRenamedFiles(t *testing.T) {
+	w := newEnabledWorld(t)
+	w.nodes[2].disk.Put(testDir+"/copy", w.currentFile().content)
+	w.seal("ann")
+	w.erase("ann")
+	w.settle()
+	w.report("alice")
+	w.report("bob")
+	fixture.Equal(t, w.status().Completed, 1)
+}
+
+// hangingDisk calls meanwhile before it lists a folder or creates a file.
+type hangingDisk struct {
+	chunk.FS
+	meanwhile func()
+}
+
+func (d hangingDisk) List(dir string) ([]string, error) {
+	d.meanwhile()
+	return d.FS.List(dir)
+}
+
+func (d hangingDisk) Create(name string) (chunk.File, error) {
+	d.meanwhile()
+	return d.FS.Create(name)
+}
+
+func TestAFolderThatHangsIsReported(t *testing.T) {
+	w := newEnabledWorld(t)
+	w.restart(2, simfs.New())
+	n, hangs := w.nodes[2], 0
+	n.folder.fs = hangingDisk{n.disk, func() {
+		fixture.Equal(t, w.status().Nodes[2].DiskError, false, "at first")
+		w.now, hangs = w.now.Add(diskTimeout), hangs+1
+		status := w.status().Nodes[2]
+		fixture.Equal(t, status.DiskError && !status.Silent, true, status)
+	}}
+	n.round()
+	fixture.Equal(t, hangs, 2)
+	fixture.Equal(t, w.status().Nodes[2].DiskError, false, "afterwards")
 }

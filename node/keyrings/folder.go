@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"concordat/ledger/base/atomicfile"
@@ -27,9 +28,9 @@ type folder struct {
 	dir string
 
 	// verified has the time at which each good file is read again.
-	verified map[keyring.Name]time.Time
-	damaged  []keyring.Name
-	hasTemp  bool
+	verified            map[keyring.Name]time.Time
+	damaged             []keyring.Name
+	hasTemp, hasBackups bool
 	// durable is the file that this process wrote last. One that it only found may not be synced.
 	durable keyring.Name
 	// needsSync: a removal may not be durable yet.
@@ -43,12 +44,13 @@ func (f *folder) path(name string) string { return filepath.Join(f.dir, name) }
 func (f *folder) scan(now time.Time) (readErr error) {
 	entries, err := f.fs.List(f.dir)
 	before := f.verified
-	f.verified, f.damaged, f.hasTemp = map[keyring.Name]time.Time{}, nil, false
+	f.verified, f.damaged = map[keyring.Name]time.Time{}, nil
+	f.hasTemp = slices.Contains(entries, tempName)
+	f.hasBackups = slices.Contains(entries, backupsFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("keyring.directory cannot be listed: %w", err)
 	}
 	for _, entry := range entries {
-		f.hasTemp = f.hasTemp || entry == tempName
 		name, ok := keyring.ParseName(entry)
 		if !ok {
 			continue
@@ -73,20 +75,8 @@ func (f *folder) markVerified(name keyring.Name, size int, now time.Time) {
 
 // read returns a verified file. Any goroutine may call it.
 func (f *folder) read(name keyring.Name) ([]byte, error) {
-	in, err := f.fs.Open(f.path(name.String()))
+	file, err := f.readBounded(name.String(), keyring.MaxFileSize)
 	if err != nil {
-		return nil, err
-	}
-	defer in.Close()
-	size, err := in.Size()
-	if err != nil {
-		return nil, err
-	}
-	if size < 0 || size > keyring.MaxFileSize {
-		return nil, keyring.ErrDamaged
-	}
-	file := make([]byte, size)
-	if _, err := io.ReadFull(io.NewSectionReader(in, 0, size), file); err != nil {
 		return nil, err
 	}
 	if inside, err := keyring.Verify(file); err != nil || inside != name {
@@ -95,10 +85,31 @@ func (f *folder) read(name keyring.Name) ([]byte, error) {
 	return file, nil
 }
 
+// readBounded returns keyring.ErrDamaged for a file that is too large.
+func (f *folder) readBounded(name string, maxSize int64) ([]byte, error) {
+	in, err := f.fs.Open(f.path(name))
+	if err != nil {
+		return nil, err
+	}
+	defer in.Close()
+	size, err := in.Size()
+	if err != nil {
+		return nil, err
+	}
+	if size < 0 || size > maxSize {
+		return nil, keyring.ErrDamaged
+	}
+	file := make([]byte, size)
+	if _, err := io.ReadFull(io.NewSectionReader(in, 0, size), file); err != nil {
+		return nil, err
+	}
+	return file, nil
+}
+
 // replaceAll makes a file the only one. It removes nothing before that one is durable.
 func (f *folder) replaceAll(file sealedFile, now time.Time) error {
 	if _, ok := f.verified[file.name]; !ok || f.durable != file.name || f.hasTemp {
-		if err := f.write(file); err != nil {
+		if err := f.write(file.name.String(), file.content); err != nil {
 			return fmt.Errorf("keyring.directory cannot be written: %w", err)
 		}
 		f.durable = file.name
@@ -110,7 +121,7 @@ func (f *folder) replaceAll(file sealedFile, now time.Time) error {
 	return nil
 }
 
-func (f *folder) write(file sealedFile) error {
+func (f *folder) write(name string, content []byte) error {
 	if err := errors.Join(f.fs.MkdirAll(f.dir), f.remove(tempName)); err != nil {
 		return err
 	}
@@ -118,9 +129,9 @@ func (f *folder) write(file sealedFile) error {
 	if err != nil {
 		return err
 	}
-	_, err = out.WriteAt(file.content, 0)
+	_, err = out.WriteAt(content, 0)
 	if err = errors.Join(err, out.Sync(), out.Close()); err == nil {
-		err = f.fs.Rename(f.path(tempName), f.path(file.name.String()))
+		err = f.fs.Rename(f.path(tempName), f.path(name))
 	}
 	if err != nil {
 		return errors.Join(err, f.remove(tempName))

@@ -10,6 +10,7 @@
 package keyrings
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -75,6 +76,8 @@ type Keeper struct {
 	keys   atomic.Pointer[erasure.Keys]
 	served atomic.Pointer[servedFiles]
 	status atomic.Pointer[keyring.NodeStatus]
+	// diskBusySince is nil unless Run waits for the folder.
+	diskBusySince atomic.Pointer[time.Time]
 
 	backups backupReports
 	polls   pollCache
@@ -96,7 +99,6 @@ type Keeper struct {
 func New(cfg Config) *Keeper {
 	return &Keeper{
 		cfg: cfg, wake: make(chan struct{}, 1), folder: folder{fs: cfg.FS, dir: cfg.Dir},
-		backups: backupReports{files: map[string][]keyring.Name{}},
 	}
 }
 
@@ -173,7 +175,9 @@ func (k *Keeper) runRound(ctx context.Context) (isEnabled bool, err error) {
 	if rule == nil {
 		return false, nil
 	}
-	diskErr := k.folder.scan(k.cfg.Now())
+	diskErr := k.useDisk(func() error {
+		return cmp.Or(k.folder.scan(k.cfg.Now()), k.backups.sync(&k.folder))
+	})
 	service := k.cfg.OpenService()
 	if k.ring == nil { // other nodes learn of the files here before this one waits for theirs
 		k.publishStatus(diskErr)
@@ -188,9 +192,16 @@ func (k *Keeper) runRound(ctx context.Context) (isEnabled bool, err error) {
 		err = k.loadRing(ctx)
 	}
 	k.publishKeys()
-	diskErr = errors.Join(diskErr, k.replaceFile())
+	diskErr = errors.Join(diskErr, k.useDisk(k.replaceFile))
 	k.publishStatus(diskErr)
 	return true, errors.Join(err, diskErr, k.runPrimaryRound(ctx, service))
+}
+
+// useDisk lets LocalStatus see that the folder hangs, which Run cannot report while it waits.
+func (k *Keeper) useDisk(work func() error) error {
+	k.diskBusySince.Store(new(k.cfg.Now()))
+	defer k.diskBusySince.Store(nil)
+	return work()
 }
 
 // followLedger applies what was committed since the last round.

@@ -3,8 +3,6 @@ package keyrings
 import (
 	"bytes"
 	"errors"
-	"fmt"
-	"sync"
 
 	"concordat/governance/organisation"
 	"concordat/governance/tables"
@@ -54,46 +52,4 @@ func readMembers(tx *kv.Tx) (members []keyring.MemberStatus) {
 		}
 	}
 	return members
-}
-
-const (
-	maxBackups      = 16
-	maxBackupIDSize = 64
-)
-
-// backupReports has the files that each backup has reported to this node.
-type backupReports struct {
-	sync.Mutex
-	files map[string][]keyring.Name
-}
-
-// ObserveBackup takes a backup's word for its files. A report without files withdraws the last.
-func (k *Keeper) ObserveBackup(id string, payload []byte) error {
-	report, err := keyring.ParseReport(payload)
-	if err != nil {
-		return err
-	}
-	b := &k.backups
-	b.Lock()
-	defer b.Unlock()
-	switch {
-	case id == "" || len(id) > maxBackupIDSize:
-		return fmt.Errorf("the id of a backup has 1 to %d bytes", maxBackupIDSize)
-	case len(report.Files) == 0:
-		delete(b.files, id)
-	case b.files[id] == nil && len(b.files) >= maxBackups:
-		return fmt.Errorf("%d other backups have reported to this node: use another node", maxBackups)
-	default:
-		b.files[id] = report.Files
-	}
-	return nil
-}
-
-func (b *backupReports) list() (all []keyring.Name) {
-	b.Lock()
-	defer b.Unlock()
-	for _, files := range b.files {
-		all = append(all, files...)
-	}
-	return keyring.Listed(all)
 }

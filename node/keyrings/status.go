@@ -22,6 +22,8 @@ const (
 	// cached.
 	statusTimeout = 2 * time.Second
 	statusTTL     = 250 * time.Millisecond
+	// diskTimeout is the time after which a folder that has not answered counts as failed.
+	diskTimeout = 30 * time.Second
 )
 
 func (k *Keeper) publishStatus(diskErr error) {
@@ -55,6 +57,9 @@ func (k *Keeper) LocalStatus() keyring.NodeStatus {
 	status := keyring.NodeStatus{NodeID: k.cfg.NodeID, Silent: true}
 	if published := k.status.Load(); published != nil {
 		status = *published
+	}
+	if since := k.diskBusySince.Load(); since != nil && k.cfg.Now().Sub(*since) >= diskTimeout {
+		status.Silent, status.DiskError = false, true
 	}
 	status.BackupFiles = k.backups.list()
 	return status
