@@ -63,6 +63,9 @@ func TestNewMakesEveryAction(t *testing.T) {
 			if a.Name == "move_node" && f.Kind == action.Text {
 				value = f.Example
 			}
+			if a.Name == "accept_keyring_loss" {
+				value = strings.Repeat("5f", 16) + "_1"
+			}
 			if a.Name == "set_code_upgrade" && f.Kind == action.Choice {
 				value = "snp" // only its code has both parts
 			}
