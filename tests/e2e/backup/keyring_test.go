@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"encoding/base64"
 	"fmt"
 	"os"
 	"os/exec"
@@ -94,6 +95,7 @@ func TestCopiesOfTheKeyring(t *testing.T) {
 	s.runSection("## Back it up")
 	s.runSection("## Report your copies")
 	alice.Run("concordat gov report-keyring ../unmounted").Exits(1)
+	s.reportWithOfflineKey(bob)
 	bucket.mustRun(t, "run", cert, from...)
 	firstFile := fixture.File(t, folder, "keyring", first.String())
 	s.runLastRelease(folder, from)
@@ -142,6 +144,18 @@ func TestCopiesOfTheKeyring(t *testing.T) {
 	}
 	fixture.Check(t, os.RemoveAll(alice.Path("second/keyring")))
 	alice.Run("concordat backup verify second").Exits(4).PrintsStderr("needs a keyring")
+}
+
+// reportWithOfflineKey signs a report outside the command, as a vault does.
+func (s keyringService) reportWithOfflineKey(o *orgs.Org) {
+	var digest struct{ Value []byte }
+	o.Run("concordat gov report-keyring --none --prepare report.cose").Exits(0).Decode(&digest)
+	fixture.Write(s, o.Path("digest"), digest.Value)
+	signature := fixture.Must(exec.CommandContext(s.Context(), "openssl", "pkeyutl", "-sign",
+		"-inkey", o.Path("member_privk.pem"), "-in", o.Path("digest")).Output())(s)
+	fixture.Write(s, o.Path("signature"), base64.StdEncoding.EncodeToString(signature))
+	o.Run("concordat gov report-keyring --finish report.cose --signature signature").
+		Exits(0).Prints("reported 1 file of the keyring")
 }
 
 // runLastRelease has 0.4.0 continue and verify a backup with a keyring.
