@@ -18,6 +18,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/keyring"
 	"concordat/node/client"
+	"concordat/node/client/profile"
 	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
 )
@@ -84,14 +85,26 @@ func (p *targetFlags) backupID(c *cobra.Command, target string) string {
 		place := strings.TrimRight(p.endpoint, "/") + "\n" + strings.TrimRight(target, "/")
 		return fmt.Sprintf("%x", sha256.Sum256([]byte(place)))
 	}
-	var member []byte
-	if profile := cmdutil.ActiveProfile(c); profile != nil && profile.MemberCert != "" {
-		member, _ = cmdutil.CredentialReader(c).ReadCert(profile.MemberCert) // a backup needs none
-	}
 	if absolute, err := filepath.Abs(target); err == nil {
 		target = absolute
 	}
-	return fmt.Sprintf("%x", sha256.Sum256(append(member, target...)))
+	return fmt.Sprintf("%x", sha256.Sum256(append(identifyOwner(c), target...)))
+}
+
+// identifyOwner prefers the name in an organisation's folder to the certificate, since it outlasts
+// new keys. The name of a login may be that of others too, and so may "member", which a rebuilt
+// folder has if the ledger names no organisation.
+func identifyOwner(c *cobra.Command) []byte {
+	active := cmdutil.ActiveProfile(c)
+	if active == nil || active.MemberCert == "" {
+		return nil
+	}
+	own, err := profile.Read(filepath.Join(filepath.Dir(active.MemberCert), profile.FolderFile))
+	if err == nil && own.Name != "" && own.Name != "member" {
+		return []byte(own.Name + "\n")
+	}
+	cert, _ := cmdutil.CredentialReader(c).ReadCert(active.MemberCert) // a backup needs none
+	return cert
 }
 
 // keyringView is the keyring in the output of backup run.
