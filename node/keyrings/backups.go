@@ -28,6 +28,10 @@ var errBackupsDamaged = errors.New(backupsFile + " in keyring.directory is damag
 // filesByBackup has the files that each backup has reported.
 type filesByBackup map[string][]keyring.Name
 
+func (f filesByBackup) equal(other filesByBackup) bool {
+	return maps.EqualFunc(f, other, slices.Equal)
+}
+
 // backupReports is shared by requests and Run. Its lock is never held while the disk works.
 type backupReports struct {
 	sync.Mutex
@@ -71,13 +75,14 @@ func (b *backupReports) list() []keyring.Name {
 	return keyring.Listed(slices.Concat(slices.Collect(maps.Values(b.snapshot()))...))
 }
 
-// sync reads the stored reports once, and from then on stores those that have changed.
+// sync reads the stored reports once, and from then on stores them when they or their file
+// have changed.
 func (b *backupReports) sync(f *folder) error {
 	files := b.snapshot()
 	if files == nil {
 		return b.load(f)
 	}
-	if maps.EqualFunc(files, b.stored, slices.Equal) && (f.hasBackups || len(files) == 0) {
+	if found, err := f.readBackups(); err == nil && files.equal(found) && files.equal(b.stored) {
 		return nil
 	}
 	text, _ := json.Marshal(files) // texts cannot fail
@@ -89,16 +94,24 @@ func (b *backupReports) sync(f *folder) error {
 }
 
 func (b *backupReports) load(f *folder) error {
-	files := filesByBackup{}
-	switch text, err := f.readBounded(backupsFile, maxBackupsFileSize); {
-	case errors.Is(err, fs.ErrNotExist):
-	case err != nil && !errors.Is(err, keyring.ErrDamaged):
-		return fmt.Errorf("a file in keyring.directory cannot be read: %w", err)
-	case json.Unmarshal(text, &files) != nil || files == nil || len(files) > maxBackups:
-		return errBackupsDamaged
+	files, err := f.readBackups()
+	if err != nil {
+		return err
 	}
 	b.Lock()
 	defer b.Unlock()
 	b.files, b.stored = files, maps.Clone(files)
 	return nil
+}
+
+func (f *folder) readBackups() (filesByBackup, error) {
+	files := filesByBackup{}
+	switch text, err := f.readBounded(backupsFile, maxBackupsFileSize); {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil && !errors.Is(err, keyring.ErrDamaged):
+		return nil, fmt.Errorf("a file in keyring.directory cannot be read: %w", err)
+	case json.Unmarshal(text, &files) != nil || files == nil || len(files) > maxBackups:
+		return nil, errBackupsDamaged
+	}
+	return files, nil
 }

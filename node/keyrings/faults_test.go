@@ -295,6 +295,19 @@ func TestABackupHoldsUpAnErasureAcrossAPowerCut(t *testing.T) {
 	fixture.Equal(t, w.status().Completed, 1)
 }
 
+// An operator who copies the folder of another node also brings that node's reports.
+func TestARunningNodeMendsItsReportsOfBackups(t *testing.T) {
+	for _, content := range []string{"{}", "torn"} {
+		w := newWorldWithBackup(t)
+		w.nodes[2].disk.Put(testDir+"/"+backupsFile, []byte(content))
+		w.settle()
+		w.restart(2, w.nodes[2].disk)
+		w.settle()
+		fixture.Equal(t, w.status().Completed, 0, content)
+		fixture.Equal(t, w.status().Nodes[2].DiskError, false, content)
+	}
+}
+
 func TestDamagedReportsOfBackupsCompleteNothing(t *testing.T) {
 	for _, content := range []string{
 		"", "null", `{"s3":["x"]}`, "{}" + strings.Repeat(" ", maxBackupsFileSize),

@@ -28,9 +28,9 @@ type folder struct {
 	dir string
 
 	// verified has the time at which each good file is read again.
-	verified            map[keyring.Name]time.Time
-	damaged             []keyring.Name
-	hasTemp, hasBackups bool
+	verified map[keyring.Name]time.Time
+	damaged  []keyring.Name
+	hasTemp  bool
 	// durable is the file that this process wrote last. One that it only found may not be synced.
 	durable keyring.Name
 	// needsSync: a removal may not be durable yet.
@@ -46,7 +46,6 @@ func (f *folder) scan(now time.Time) (readErr error) {
 	before := f.verified
 	f.verified, f.damaged = map[keyring.Name]time.Time{}, nil
 	f.hasTemp = slices.Contains(entries, tempName)
-	f.hasBackups = slices.Contains(entries, backupsFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("keyring.directory cannot be listed: %w", err)
 	}
