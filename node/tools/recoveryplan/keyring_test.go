@@ -75,6 +75,18 @@ func TestANodeGetsTheKeyringsOfAllCopies(t *testing.T) {
 	fixture.Equal(t, string(fixture.File(t, damaged)), string(fixture.File(t, good)))
 }
 
+// A follower goes on removing files while a recovery copies its ledger.
+func TestAnOlderKeyringMayExpireAfterThePlan(t *testing.T) {
+	follower, older := writeKeyring(t, fileKey, 5, 9)
+	backup, newest := writeKeyring(t, fileKey, 5, 10)
+	k, node := planKeyring(Options{}, follower, backup).Best.Keyring, t.TempDir()
+	fixture.Check(t, os.Remove(older))
+	fixture.Check(t, k.CopyTo(node))
+	fixture.Equal(t, len(fixture.Must(os.ReadDir(node))(t)), 1)
+	fixture.Check(t, os.Remove(newest))
+	fixture.Fails(t, k.CopyTo(t.TempDir()), os.ErrNotExist)
+}
+
 func TestAnOlderLedgerUndoesErasures(t *testing.T) {
 	rowsWith := func(key, value string) *governanceRows {
 		rows := newGovernanceRows()

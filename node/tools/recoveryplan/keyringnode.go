@@ -30,6 +30,9 @@ func (k *Keyring) CopyTo(dir string) error {
 			continue
 		}
 		content, err := f.read()
+		if newest := k.Newest(); errors.Is(err, os.ErrNotExist) && newest != nil && f != *newest {
+			continue // a follower or a backup has let it expire since the plan
+		}
 		if err == nil {
 			err = placed.write(content)
 		}
