@@ -178,7 +178,8 @@ func (s *Summary) judgeRetainers(f *Facts, now time.Time) (list []Retainer) {
 	for _, n := range f.Keyring.Nodes {
 		node := f.Organisations.NodeLabel(n.NodeID)
 		add(node, n.RetainsSince, "its operator has to start it, or to mend its disk")
-		add("a backup of "+node, n.BackupRetainsSince, "its owner has to run `concordat backup run`")
+		add("a backup of "+node, n.BackupRetainsSince,
+			"its owner has to run `concordat backup run`, or `concordat backup retire` if it is gone")
 	}
 	return list
 }
