@@ -401,10 +401,12 @@ func TestWritersAndReadersAtOnce(t *testing.T) {
 func TestDeploymentsWhileItSpills(t *testing.T) {
 	var w memLedger
 	x := startSmall(t, &w, t.TempDir(), 1, maxLogBytes)
-	done := make(chan struct{})
+	// The timeout is that of one round, so a slow machine does not look like a deadlock.
+	done, timeout := make(chan struct{}), time.NewTimer(time.Minute)
 	go func() {
 		defer close(done)
 		for i := range 3000 {
+			timeout.Reset(time.Minute)
 			fixture.NoError(t, x.Watch("app", []string{"m", "n"}[i%2], "o"))
 			w.commit(x, put("o", fmt.Sprint(i%5)))
 			w.checkPartial(t, x, "o", "3", 1, uint64(i))
@@ -412,7 +414,7 @@ func TestDeploymentsWhileItSpills(t *testing.T) {
 	}()
 	select {
 	case <-done:
-	case <-time.After(time.Minute):
+	case <-timeout.C:
 		t.Fatal("a declaration never returned")
 	}
 	w.checkComplete(t, x, "o", "3", 1, 3000)
