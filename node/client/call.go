@@ -68,9 +68,10 @@ func (c *call) run(ctx context.Context, options []CallOption) (*Result, error) {
 	if err != nil {
 		return nil, &CallError{Outcome: ErrNotRun, Cause: err}
 	}
-	ctx, stop := endWith(ctx, c.client.running.untilClose())
+	closed := c.client.running.untilClose()
+	ctx, stop := endWith(ctx, closed)
 	defer stop()
-	last := c.takeTurn(ctx)
+	last := c.takeTurn(ctx, closed)
 	if last == stepSucceed {
 		return c.result, nil
 	}
@@ -84,12 +85,16 @@ func (c *call) run(ctx context.Context, options []CallOption) (*Result, error) {
 
 // takeTurn waits in the client's queue, makes all attempts, and returns the step that ends the
 // call.
-func (c *call) takeTurn(ctx context.Context) (last step) {
+func (c *call) takeTurn(ctx context.Context, closed closeSignals) (last step) {
 	if queue := c.client.queue; !c.skipsQueue {
 		if c.lastAttemptBy, c.cause = queue.enter(ctx, c.lastAttemptBy); c.cause != nil {
 			return stepGiveUp
 		}
 		defer func() { queue.leave(last == stepSucceed || last == stepRefuse) }()
+	}
+	if closed.isClosed() { // Close may free a slot before it has cancelled ctx
+		c.cause = ErrClosed
+		return stepGiveUp
 	}
 	limited, cancel := c.untilLastAttempt(ctx)
 	defer cancel()

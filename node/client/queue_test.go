@@ -99,6 +99,27 @@ func TestCloseEndsRunningAndQueuedCalls(t *testing.T) {
 	})
 }
 
+// The calls that Close ends first hand their slots on, while the others are still being cancelled.
+func TestCloseSendsNoQueuedCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sent atomic.Int32
+		c := mockClient(t, func(r *http.Request) mockAttempt {
+			sent.Add(1)
+			return hang(r)
+		})
+		var calls sync.WaitGroup
+		for range 10 * defaultMaxCalls {
+			calls.Go(func() {
+				fixture.Fails(t, fixture.Err(c.Submit(t.Context(), "POST", "/pay", 1)), ErrClosed)
+			})
+		}
+		synctest.Wait()
+		c.Close()
+		calls.Wait()
+		fixture.Equal(t, sent.Load(), defaultMaxCalls)
+	})
+}
+
 func TestCloseEndsTheCallsOfClientsForOneNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := mockClient(t, hang)
