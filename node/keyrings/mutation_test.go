@@ -8,7 +8,7 @@ import (
 
 func TestMutations(t *testing.T) {
 	mutant.Gate(t, []mutant.Bug{
-		{"puncture before the commit", "node/keyrings/committed.go", "!ok || seqno > committed", "!ok"},
+		{"puncture before the commit", "node/keyrings/committed.go", "!ok || seqno > committed", "!ok || seqno == 0"},
 		{"load an older file as it is", "node/keyrings/search.go", "file.Ring.Puncture(c.punctured)", "file.Ring"},
 		{"believe the file of another branch", "node/keyrings/search.go", "k.committed.isOfEra(file) ||", "true ||"},
 		{"prefer the older file", "node/keyrings/search.go", "b.name.Compare(a.name)", "a.name.Compare(b.name)"},
@@ -16,5 +16,5 @@ func TestMutations(t *testing.T) {
 		{"use lost views again", "node/keyrings/era.go", "maxClockEra = 1 << 33", "maxClockEra = 0"},
 		{"leave a file unsynced", "node/keyrings/folder.go", "out.Sync(), ", ""},
 		{"leave a removal unsynced", "node/keyrings/folder.go", "f.needsSync = true", ""},
-	}, "-failfast", "-skip", "TestMutations")
+	}, "-test.failfast", "-test.skip", "TestMutations")
 }
