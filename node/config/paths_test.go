@@ -147,7 +147,7 @@ func TestTheDefaultFolderOfModelsIsConfined(t *testing.T) {
 	fixture.Check(t, folder.Confine(n))
 }
 
-// Configurations of 0.4.0 have no keyring.directory, and a measured node must still start with them.
+// Configurations of 0.4.0 lack keyring.directory, and a measured node must still start with them.
 func TestTheDefaultFolderOfTheKeyringStaysInTheFolder(t *testing.T) {
 	folder, above := linkedFolder(t)
 	for ledger, want := range map[string]string{

@@ -64,7 +64,8 @@ func TestAMistakenErasureIsUndoneWithinTheGracePeriod(t *testing.T) {
 		fixture.Check(t, os.Remove(alice.Path("node/keyring/"+name.String())))
 	}
 	for _, path := range fixture.Find(t, alice.Path("node/ledger/ledger_*")) {
-		if name, _ := chunk.ParseName(filepath.Base(path)); name.Last == 0 || name.Last >= erasure.Seqno {
+		name, _ := chunk.ParseName(filepath.Base(path))
+		if name.Last == 0 || name.Last >= erasure.Seqno {
 			fixture.Check(t, os.Remove(path))
 		}
 	}
