@@ -41,6 +41,7 @@ func TestTheIDOfABackupOutlastsNewKeysOfItsOrganisation(t *testing.T) {
 	fixture.Equal(t, backupIDWithNewKeys(t, "bob"), bob)
 	fixture.Equal(t, backupIDWithNewKeys(t, "alice") == bob, false)
 	for _, name := range []string{"", "member"} {
-		fixture.Equal(t, backupIDWithNewKeys(t, name) == backupIDWithNewKeys(t, name), false, name)
+		first := backupIDWithNewKeys(t, name)
+		fixture.Equal(t, backupIDWithNewKeys(t, name) == first, false, name)
 	}
 }
