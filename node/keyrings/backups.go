@@ -11,6 +11,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"unicode/utf8"
 
 	"concordat/ledger/keyring"
 )
@@ -51,8 +52,8 @@ func (k *Keeper) ObserveBackup(id string, payload []byte) error {
 	b.Lock()
 	defer b.Unlock()
 	switch {
-	case id == "" || len(id) > maxBackupIDSize:
-		return fmt.Errorf("the id of a backup has 1 to %d bytes", maxBackupIDSize)
+	case id == "" || len(id) > maxBackupIDSize || !utf8.ValidString(id):
+		return fmt.Errorf("the id of a backup has 1 to %d bytes of UTF-8", maxBackupIDSize)
 	case b.files == nil:
 		return errors.New("the node has not read its folder of the keyring: if that lasts, read its log")
 	case len(report.Files) == 0:

@@ -246,6 +246,7 @@ func TestBadReportsAreRefused(t *testing.T) {
 	name := w.currentFile().name
 	report := keyring.Report{Current: name, Files: []keyring.Name{name}}.Marshal()
 	fixture.Fails(t, w.leader().ObserveBackup("", report), "the id of a backup")
+	fixture.Fails(t, w.leader().ObserveBackup("\xff", report), "the id of a backup")
 	for i := range maxBackups {
 		fixture.Check(t, w.leader().ObserveBackup(fmt.Sprint(i), report))
 	}
