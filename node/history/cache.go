@@ -28,7 +28,7 @@ const (
 	// DefaultSoftLimit is the bytes cached when the configuration names none.
 	DefaultSoftLimit = 512 << 20
 	// maxFetches bounds the fetches that run at the same time. One request may hold no more than
-	// its share of the soft limit, so that all of them fit within it, apart from txOverhead.
+	// its share of the soft limit, so that all of them fit within it, apart from their overhead.
 	maxFetches = 4
 	// maxHandles bounds the requests known at once. A new request evicts a finished one; while
 	// all are unfinished, it must wait.
@@ -112,8 +112,8 @@ type rangeRequest struct {
 	covers        []ledger.Seqno // referenced, each once
 	err           error
 	// txBytes counts the transactions, signatureBytes the signature transactions, which others may
-	// share.
-	txBytes, signatureBytes int
+	// share, and overheadBytes the parsed form of the transactions.
+	txBytes, signatureBytes, overheadBytes int
 }
 
 // errRangeTooLarge means that the range itself is too large.

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"bytes"
 	"fmt"
 	"sync"
 
@@ -13,7 +14,6 @@ import (
 type sharedCover struct {
 	covering *receipt.Covering
 	refs     int // requests
-	bytes    int
 }
 
 // fetchedCover is a signature that a slice needs.
@@ -140,6 +140,7 @@ func parseCover(t *Transaction) (f fetchedCover, err error) {
 		return f, fmt.Errorf("signature %s signs another root than its tree has: %w",
 			t.ID, ErrDamaged)
 	}
+	c.TreeRaw = bytes.Clone(c.TreeRaw) // a cached signature must not keep its whole entry alive
 	return fetchedCover{at: t.ID.Seqno, covering: c}, nil
 }
 
@@ -150,53 +151,4 @@ func (c *Cache) cachedCover(s ledger.Seqno) *receipt.Covering {
 		return known.covering
 	}
 	return nil
-}
-
-// txOverhead is about what a Transaction, its entry and its write set take beside their bytes. For
-// small transactions that is more than half. It counts against the soft limit, but not against the
-// share of a request, which maxRange bounds too.
-const txOverhead = 600
-
-// The caller holds the lock for all functions below.
-
-// retainSlice adds transactions and the signatures over them to a request.
-func (c *Cache) retainSlice(r *rangeRequest, txs []*Transaction, covers []fetchedCover) {
-	for _, f := range covers {
-		c.retainCover(r, f)
-	}
-	for _, t := range txs {
-		r.txBytes += t.chargedBytes
-		c.mu.bytes += t.chargedBytes + txOverhead
-	}
-	r.txs = append(r.txs, txs...)
-}
-
-// retainCover adds a request's reference to a signature transaction.
-func (c *Cache) retainCover(r *rangeRequest, f fetchedCover) {
-	if n := len(r.covers); n > 0 && r.covers[n-1] == f.at {
-		return
-	}
-	r.covers = append(r.covers, f.at)
-	known := c.mu.covers[f.at]
-	if known == nil {
-		// The stored row, the leaves, and as many nodes above them.
-		known = &sharedCover{covering: f.covering, bytes: 3 * len(f.covering.TreeRaw)}
-		c.mu.covers[f.at] = known
-		c.mu.bytes += known.bytes
-	}
-	known.refs++
-	r.signatureBytes += known.bytes
-}
-
-// releaseMemory frees all that a request holds.
-func (c *Cache) releaseMemory(r *rangeRequest) {
-	for _, at := range r.covers {
-		known := c.mu.covers[at]
-		if known.refs--; known.refs == 0 {
-			delete(c.mu.covers, at)
-			c.mu.bytes -= known.bytes
-		}
-	}
-	c.mu.bytes -= r.txBytes + len(r.txs)*txOverhead
-	r.txBytes, r.signatureBytes, r.txs, r.covers = 0, 0, nil, nil
 }

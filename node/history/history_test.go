@@ -51,6 +51,16 @@ func newLedgerSignedEvery(t *testing.T, count, signed int) *memLedger {
 }
 
 func buildLedger(t testing.TB, count, every, signed int) *memLedger {
+	return buildLedgerOf(t, count, every, signed, oneRow)
+}
+
+func oneRow(i int) ledger.WriteSet {
+	row := ledger.Write{Key: []byte("k"), Value: fmt.Appendf(nil, "v%d", i)}
+	return ledger.WriteSet{{Name: "records", Writes: []ledger.Write{row}}}
+}
+
+func buildLedgerOf(t testing.TB, count, every, signed int,
+	writes func(i int) ledger.WriteSet) *memLedger {
 	t.Helper()
 	b := &memLedger{every: uint64(signed)}
 	rekey := func() {
@@ -74,11 +84,7 @@ func buildLedger(t testing.TB, count, every, signed int) *memLedger {
 		return leaf
 	}
 	for i := range count {
-		leaf := add(ledger.WriteSet{{
-			Name: "records", Writes: []ledger.Write{{
-				Key: []byte("k"), Value: fmt.Appendf(nil, "v%d", i),
-			}},
-		}})
+		leaf := add(writes(i))
 		tree.Append(leaf)
 		leaves = append(leaves, leaf)
 		if i%signed != signed-1 {
@@ -256,15 +262,15 @@ func TestInvalidRanges(t *testing.T) {
 // The newest requests stay, within the limit.
 func TestTheSoftLimitHolds(t *testing.T) {
 	b := newLedger(t, 30)
-	limit := 8 * len(b.entries[0])
+	limit := sizeOfRange(t, b) / 4
 	c, now := newTestCache(t, b, limit)
 	for s := uint64(1); s <= 30; s++ {
 		now.advance(time.Second)
 		fixture.Must(awaitTx(t, c, s))(t)
 		c.mu.Lock()
-		bytes, last := c.mu.bytes, 2*len(b.entries[s-1])
+		bytes := c.mu.bytes
 		c.mu.Unlock()
-		if bytes > limit+last {
+		if bytes > limit {
 			t.Fatalf("after %d: %d bytes are kept, the limit is %d", s, bytes, limit)
 		}
 	}

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"bytes"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -184,6 +185,7 @@ func (r *Reader) OpenRun(first, last ledger.Seqno, maxBytes int) ([]*Transaction
 	if err != nil {
 		return nil, r.blameArchive(first, err)
 	}
+	run.raw = bytes.Clone(run.raw) // a cached entry must not keep its source's whole buffer alive
 	list := make([]*Transaction, run.last-first+1)
 	for i := range list {
 		seqno := first + ledger.Seqno(i)

@@ -122,7 +122,7 @@ func (w observingSource) ReadEntry(s ledger.Seqno) ([]byte, error) {
 	return w.Source.ReadEntry(s)
 }
 
-// sizeOfRange returns what a cache counts for all entries of a ledger, with txOverhead.
+// sizeOfRange returns what a cache counts for all entries of a ledger, with their overhead.
 func sizeOfRange(t *testing.T, b *memLedger) int {
 	c, _, _ := newTrackingCache(t, b, 0)
 	fixture.Must(awaitRange(t, c, 0, 1, uint64(len(b.entries))))(t)
