@@ -33,6 +33,8 @@ const (
 	defaultLink = "100mbit,80ms"
 	// smallestBudget lets a node's caches fill in the first hour. Until then they look like leaks.
 	smallestBudget = "GOMEMLIMIT=256MiB"
+	// Only the primary's history cache fills, so it must be full soon after an election.
+	historyCacheSize = "256KB"
 )
 
 type organisation struct {
@@ -66,9 +68,11 @@ func found(t *testing.T, dir records, random *rand.Rand) *consortium {
 	}
 	alice := c.orgs[0]
 	alice.Run("concordat init service ../*/*.card --threshold 3 --address " + alice.Address).Exits(0)
+	c.shrinkHistoryCache(alice)
 	c.startUp(alice)
 	for _, o := range c.orgs[1:] {
 		o.Run("concordat join ../alice/service.invitation --yes --address " + o.Address).Exits(0)
+		c.shrinkHistoryCache(o)
 		c.startUp(o)
 	}
 	for _, o := range c.orgs {
@@ -79,6 +83,14 @@ func found(t *testing.T, dir records, random *rand.Rand) *consortium {
 	c.deployApp()
 	c.awaitWell(t, alice)
 	return c
+}
+
+func (c *consortium) shrinkHistoryCache(o organisation) {
+	path := o.Path("node/config.json")
+	var config map[string]any
+	fixture.Decode(c.t, fixture.File(c.t, path), &config)
+	config["historical_cache_soft_limit"] = historyCacheSize
+	fixture.Write(c.t, path, fixture.Encode(c.t, config))
 }
 
 // startUp runs `concordat up`, whose log and samples go to the records.
@@ -217,8 +229,7 @@ func (c *consortium) checkStarts(t *testing.T) {
 func (c *consortium) findPrimary(t *testing.T) (index int) {
 	poll(t, "a node is the primary", func() error {
 		for i, o := range c.orgs {
-			a, err := o.On(t).Client().Do(t.Context(), "GET", "/node/primary", nil, nil)
-			if err == nil && a.Err() == nil {
+			if saysPrimary(t.Context(), o.On(t).Client()) {
 				index = i
 				return nil
 			}

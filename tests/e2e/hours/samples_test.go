@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"concordat/ledger/base/retry"
+	"concordat/node/client"
 	"concordat/tests/fixture"
 )
 
@@ -43,8 +44,12 @@ const (
 	setAsideFiles  = "set aside, MB"
 	otherFiles     = "other files, MB"
 	otherFileCount = "other files"
+	sealedSecrets  = "sealed secrets"
 	loadAverage    = "load average"
 	latency        = "latency, ms"
+
+	isPrimary       = "is the primary"
+	userConnections = "users' connections"
 )
 
 // roles are the commands that each organisation keeps running.
@@ -116,16 +121,23 @@ func writeProfiles(prefix string) (err error) {
 
 const machine = "machine"
 
-// sampleMachine samples the organisations' folders, and the load, which can explain a latency.
+// sampleMachine samples the organisations' folders, the demand on their nodes, and the load, which
+// can explain a latency.
 func (c *consortium) sampleMachine(ctx context.Context) {
 	add := func(of string, values map[string]float64, err error) {
 		fixture.NoError(c.t, errors.Join(err,
 			c.records.add(samplesFile, sample{At: time.Now(), Of: of, Values: values})))
 	}
+	var nodes []*client.Client
+	for _, o := range c.orgs {
+		nodes = append(nodes, o.Client())
+	}
 	for ctx.Err() == nil {
-		for _, o := range c.orgs {
+		for i, o := range c.orgs {
 			values, err := measureFolder(os.DirFS(o.Dir))
 			add(o.Name, values, err)
+			values, err = measureDemand(ctx, nodes[i], o.Address)
+			add(processName(o.Name, "node"), values, err)
 		}
 		var load float64
 		err := scanFile("/proc/loadavg", &load)
@@ -151,8 +163,11 @@ func measureFolder(folder fs.FS) (map[string]float64, error) {
 		}
 		measure := measureOfFile(path)
 		values[measure] += float64(info.Size()) / 1e6
-		if measure == otherFiles {
+		if isSealed, _ := filepath.Match("node/sealed/*.sealed.json", path); isSealed {
+			values[sealedSecrets]++
+		} else if measure == otherFiles {
 			values[otherFileCount]++
+			values[otherFileCount+" in "+filepath.Dir(path)]++ // only to find the cause of a trend
 		}
 		return nil
 	})

@@ -1,0 +1,44 @@
+package hours
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"net/netip"
+	"os"
+	"strings"
+	"time"
+
+	"concordat/node/client"
+)
+
+// roleTimeout is how long a sample waits for a node that stands still.
+const roleTimeout = 2 * time.Second
+
+// measureDemand returns what explains a node's use of resources: its role, and the connections
+// that users hold to it. The users' side counts them, so that one which only the node still holds
+// remains a leak.
+func measureDemand(ctx context.Context, node *client.Client,
+	address string) (map[string]float64, error) {
+	ctx, cancel := context.WithTimeout(ctx, roleTimeout)
+	defer cancel()
+	values := map[string]float64{isPrimary: 0}
+	if saysPrimary(ctx, node) {
+		values[isPrimary] = 1
+	}
+	table, err := os.ReadFile("/proc/thread-self/net/tcp")
+	values[userConnections] = countConnections(string(table), netip.MustParseAddrPort(address))
+	return values, err
+}
+
+func saysPrimary(ctx context.Context, node *client.Client) bool {
+	a, err := node.Do(ctx, "GET", "/node/primary", nil, nil)
+	return err == nil && a.Err() == nil
+}
+
+// countConnections counts the established connections to an address in Linux's table of sockets.
+func countConnections(table string, to netip.AddrPort) float64 {
+	const established = "01"
+	host := binary.NativeEndian.Uint32(to.Addr().AsSlice())
+	return float64(strings.Count(table, fmt.Sprintf(" %08X:%04X %s ", host, to.Port(), established)))
+}
