@@ -103,7 +103,11 @@ func (r sectionRun) runSections(names, file string) error {
 	if err != nil {
 		return err
 	}
-	return pageRun{file, measureInChild, r.checkLimits}.run(list)
+	err = pageRun{file, measureInChild, r.checkLimits}.run(list)
+	if file == "" {
+		return err
+	}
+	return errors.Join(err, writeOverview(file))
 }
 
 // runChild measures one section, with its own rounds and turns unless flags set them.

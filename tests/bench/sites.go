@@ -22,6 +22,14 @@ var (
 	floodLink = wan.Link{Mbit: 10, RoundTrip: siteLink.RoundTrip}
 )
 
+// The README's plot shows these rows.
+const (
+	lightAtPrimaryRow = "light client at the primary: round trips"
+	lightAtBackupRow  = "light client at a backup: round trips"
+	smallWritesRow    = "small writes on 512 connections ÷ one each round trip"
+	siteConnections   = 512
+)
+
 // siteRow is measured on a service of its own, so that no row pays for what another left.
 type siteRow struct {
 	name    string
@@ -36,9 +44,9 @@ func (r sectionRun) printSites(w io.Writer) error {
 		}, siteRow{"bytes on all links ÷ bytes of ledger", r.measureSiteBytes}),
 		r.printSiteRows(w, siteLink, []string{"committed writes", "Concordat", "etcd", "ratio"},
 			siteRow{"large writes: seconds for 40 of 900 kB, by 8 clients", r.compareLargeWrites},
-			siteRow{"light client at the primary: round trips", r.compareLightClients(false)},
-			siteRow{"light client at a backup: round trips", r.compareLightClients(true)},
-			siteRow{"small writes on 512 connections ÷ one each round trip", r.compareSmallWrites}),
+			siteRow{lightAtPrimaryRow, r.compareLightClients(false)},
+			siteRow{lightAtBackupRow, r.compareLightClients(true)},
+			siteRow{smallWritesRow, r.compareSmallWrites}),
 		r.printSiteRows(w, floodLink, []string{
 			"one user floods links of 10 Mbit/s", "another's write, s", "a vote, s",
 			"accepted, Mbit/s", "refused, a second",
@@ -193,12 +201,11 @@ func (r sectionRun) compareLightClients(atBackup bool) func(*sites.Service) ([]a
 // compareSmallWrites pauses the followers. This row needs all the processors that it can get, and
 // etcd has nothing like them.
 func (r sectionRun) compareSmallWrites(s *sites.Service) (cells []any, err error) {
-	const connections = 512
 	err = s.WithoutFollowers(func() (err error) {
 		cells, err = r.compareAtSites(s, sites.SmallValue, false,
 			func(dial sites.Dialer, roundTrip time.Duration) (float64, error) {
-				perSecond, err := measureSteadyRate(dial, connections, r.length)
-				return perSecond * roundTrip.Seconds() / connections, err
+				perSecond, err := measureSteadyRate(dial, siteConnections, r.length)
+				return perSecond * roundTrip.Seconds() / siteConnections, err
 			})
 		return err
 	})

@@ -73,7 +73,7 @@ func systemsPrinter(nodes int, plotFile string) func(sectionRun, io.Writer) erro
 		title := "Answers a second, " + map[int]string{1: oneNode, groupSize: threeNodes}[nodes]
 		caption := fmt.Sprintf("Revision %s, %d cores (%s). Each name ends with its connections.",
 			run.Revision, run.Cores, run.Model)
-		svg := plot.Bars(title, caption, report.Bars())
+		svg := plot.Draw(caption, plot.Panel{Title: title, Bars: report.Bars()})
 		return os.WriteFile(filepath.Join(r.plots, plotFile), []byte(svg), 0o644)
 	}
 }

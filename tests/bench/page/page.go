@@ -88,40 +88,68 @@ type Limit struct {
 	Least, Most float64 // a Most of 0 is no bound
 }
 
-// ErrNoFigure means that the tables have no cell for a limit.
+// ErrNoFigure means that the tables have no such cell.
 var ErrNoFigure = errors.New("there is no such figure")
 
-// Check says which figures in the tables miss the limit.
-func (l Limit) Check(tables string) error {
+// cell has the first word of a cell, and the name of its row.
+type cell struct{ row, text string }
+
+// findCells returns the cells of a column, in all rows that begin with a text.
+func findCells(tables, row, column string) (found []cell, err error) {
 	var head []string
-	var results []error
 	for line := range strings.Lines(tables) {
 		cells := strings.Split(strings.TrimPrefix(strings.TrimRight(line, "| \n"), "| "), " | ")
-		switch i := slices.Index(head, l.Column); {
+		switch i := slices.Index(head, column); {
 		case !strings.HasPrefix(line, "|"):
 			head = nil
 		case head == nil:
 			head = cells
-		case i >= 0 && i < len(cells) && strings.HasPrefix(cells[0], l.Row):
-			results = append(results, l.checkCell(cells[0], cells[i]))
+		case i >= 0 && i < len(cells) && strings.HasPrefix(line, "| "+row):
+			text, _, _ := strings.Cut(cells[i], " ")
+			found = append(found, cell{cells[0], text})
 		}
 	}
-	if len(results) == 0 {
-		return fmt.Errorf("%s, %s: %w", l.Row, l.Column, ErrNoFigure)
+	if len(found) == 0 {
+		return nil, fmt.Errorf("%s, %s: %w", row, column, ErrNoFigure)
 	}
-	return errors.Join(results...)
+	return found, nil
 }
 
-func (l Limit) checkCell(row, cell string) error {
-	text, _, _ := strings.Cut(cell, " ")
-	v, err := strconv.ParseFloat(strings.ReplaceAll(text, ",", ""), 64)
-	switch {
-	case err != nil || math.IsNaN(v) || math.IsInf(v, 0):
-		return fmt.Errorf("%s: %q is no number", row, text)
+func (c cell) number() (float64, error) {
+	v, err := strconv.ParseFloat(strings.ReplaceAll(c.text, ",", ""), 64)
+	if err != nil || math.IsNaN(v) || math.IsInf(v, 0) {
+		return 0, fmt.Errorf("%s: %q is no number", c.row, c.text)
+	}
+	return v, nil
+}
+
+// Figure returns the first number in a column, in the first row that begins with a text. That text
+// may span several cells.
+func Figure(tables, row, column string) (float64, error) {
+	found, err := findCells(tables, row, column)
+	if err != nil {
+		return 0, err
+	}
+	return found[0].number()
+}
+
+// Check says which figures in the tables miss the limit.
+func (l Limit) Check(tables string) error {
+	found, err := findCells(tables, l.Row, l.Column)
+	for _, c := range found {
+		err = errors.Join(err, l.checkCell(c))
+	}
+	return err
+}
+
+func (l Limit) checkCell(c cell) error {
+	switch v, err := c.number(); {
+	case err != nil:
+		return err
 	case v < l.Least:
-		return fmt.Errorf("%s: %s is below the limit of %g", row, text, l.Least)
+		return fmt.Errorf("%s: %s is below the limit of %g", c.row, c.text, l.Least)
 	case l.Most > 0 && v > l.Most:
-		return fmt.Errorf("%s: %s is above the limit of %g", row, text, l.Most)
+		return fmt.Errorf("%s: %s is above the limit of %g", c.row, c.text, l.Most)
 	}
 	return nil
 }

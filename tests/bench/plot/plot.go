@@ -26,28 +26,46 @@ type Bar struct {
 	Group int // bars of a group have one colour
 }
 
-// Bars draws values from the left, in proportion to their length.
-func Bars(title, caption string, list []Bar) string {
-	var out strings.Builder
-	add := func(format string, args ...any) { fmt.Fprintf(&out, format+"\n", args...) }
-	add(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="sans-serif" font-size="12">`,
-		width, top+len(list)*(barHeight+barGap)+20)
-	add(`<rect width="100%%" height="100%%" fill="white"/>`)
-	add(`<text x="10" y="22" font-size="15" font-weight="bold">%s</text>`, html.EscapeString(title))
+// Panel has bars of one scale.
+type Panel struct {
+	Title string
+	Bars  []Bar
+}
+
+// Draw draws panels below each other.
+func Draw(caption string, panels ...Panel) string {
+	var body strings.Builder
+	y := 0
+	for _, p := range panels {
+		y = p.draw(&body, y)
+	}
+	return fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="sans-serif" font-size="12">
+<rect width="100%%" height="100%%" fill="white"/>
+%s<text x="10" y="%d">%s</text>
+</svg>
+`, width, y+20, &body, y+10, html.EscapeString(caption))
+}
+
+// draw begins at a height, and returns where the panel ends.
+func (p Panel) draw(out *strings.Builder, y int) int {
+	add := func(format string, args ...any) { fmt.Fprintf(out, format+"\n", args...) }
+	add(`<text x="10" y="%d" font-size="15" font-weight="bold">%s</text>`, y+22,
+		html.EscapeString(p.Title))
 	maxValue := 1.0
-	for _, b := range list {
+	for _, b := range p.Bars {
 		maxValue = max(maxValue, b.Value)
 	}
-	for i, b := range list {
-		y, long := top+i*(barHeight+barGap), (width-barLeft-barRight)*b.Value/maxValue
+	y += top
+	for _, b := range p.Bars {
+		long := (width - barLeft - barRight) * b.Value / maxValue
 		add(`<text x="%d" y="%d" text-anchor="end">%s</text>`, barLeft-8, y+13,
 			html.EscapeString(b.Name))
 		add(`<rect x="%d" y="%d" width="%.1f" height="%d" fill="%s"/>`, barLeft, y, long, barHeight,
 			colors[b.Group%len(colors)])
 		add(`<text x="%.1f" y="%d">%s</text>`, barLeft+long+6, y+13, formatCompact(b.Value))
+		y += barHeight + barGap
 	}
-	add(`<text x="10" y="%d">%s</text>`, top+len(list)*(barHeight+barGap)+10, html.EscapeString(caption))
-	return out.String() + "</svg>\n"
+	return y
 }
 
 // formatCompact formats a number for people.
@@ -57,6 +75,8 @@ func formatCompact(v float64) string {
 		return fmt.Sprintf("%gM", math.Round(v/1e4)/100)
 	case v >= 1e4:
 		return fmt.Sprintf("%gk", math.Round(v/100)/10)
+	case v >= 1000:
+		return fmt.Sprintf("%.0f", math.Round(v/10)*10)
 	case v >= 100:
 		return fmt.Sprintf("%.0f", v)
 	}

@@ -28,9 +28,13 @@ func parseSVG(t *testing.T, text string) map[string]int {
 }
 
 func TestBars(t *testing.T) {
-	text := Bars("rates < b & c", "<revision>",
-		[]Bar{{"one", 1, 0}, {"many", 50_000, 1}, {"none", 0, 1}})
-	if got := parseSVG(t, text); got["rect"] != 4 || !strings.Contains(text, ">50k<") {
+	text := Draw("<revision>",
+		Panel{"rates < b & c", []Bar{{"one", 1, 0}, {"many", 50_000, 1}, {"none", 0, 1}}},
+		Panel{"times", []Bar{{"short", 2, 0}}})
+	if strings.Count(text, `width="260.0"`) != 2 {
+		t.Errorf("the longest bar of each panel does not fill it: %s", text)
+	}
+	if got := parseSVG(t, text); got["rect"] != 5 || !strings.Contains(text, ">50k<") {
 		t.Errorf("bars are %s", text)
 	}
 }
