@@ -42,3 +42,25 @@ func countConnections(table string, to netip.AddrPort) float64 {
 	host := binary.NativeEndian.Uint32(to.Addr().AsSlice())
 	return float64(strings.Count(table, fmt.Sprintf(" %08X:%04X %s ", host, to.Port(), established)))
 }
+
+const allNodes = "all nodes"
+
+// demands has the latest result of measureDemand for each node.
+type demands map[string]map[string]float64
+
+func (d demands) connections() (sum float64) {
+	for _, values := range d {
+		sum += values[userConnections]
+	}
+	return sum
+}
+
+// adjust gives a node's point its role, and takes off the one descriptor and goroutine that each
+// connection of a user needs. Users move between nodes at faults, so only their sum must be level.
+func (d demands) adjust(name seriesName, p point) point {
+	if name.measure == descriptors || name.measure == goroutines {
+		p.value -= d[name.of][userConnections]
+	}
+	p.ofPrimary = d[name.of][isPrimary] == 1
+	return p
+}

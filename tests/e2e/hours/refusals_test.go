@@ -1,6 +1,7 @@
 package hours
 
 import (
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -42,7 +43,7 @@ func TestTheTrendRuleRefusesLeaksAndAcceptsNoise(t *testing.T) {
 			var series []point
 			for at := time.Duration(0); at < 2*time.Hour; at += sampleInterval {
 				value := float64(150+c.extra(int(at.Minutes()))) + 3*random.NormFloat64()
-				series = append(series, point{at, value})
+				series = append(series, point{at: at, value: value})
 			}
 			got := fixture.Must(fitTrend(series, time.Hour, 2*time.Hour))(t)
 			fixture.Equal(t, got.growth > tolerances[goroutines].limit(got), c.isLeak,
@@ -144,6 +145,7 @@ func TestTheVerdictRefuses(t *testing.T) {
 		"a fault, at 0s":             func(r *recording) { r.episodes[0].Failed = true },
 		"did not reach its end":      func(r *recording) { r.episodes = r.episodes[:1] },
 		"of its time has no samples": func(r *recording) { r.samples = r.samples[:len(r.samples)*9/10] },
+		"more sealed secrets":        func(r *recording) { r.samples[0].Values[sealedSecrets] = 1 },
 		"there are no samples":       func(r *recording) { r.Duration, r.samples = 0, nil },
 	} {
 		r := soundRecording()
@@ -168,6 +170,29 @@ func TestTheVerdictRefusesGrowthInEachSeries(t *testing.T) {
 	failures := strings.Join(judge(r).failures, "\n")
 	for _, name := range judgedSeries() {
 		fixture.Contains(t, failures, name.of+", "+name.measure+": it grows by")
+	}
+}
+
+// A node becomes the primary in the middle of the second hour, and users move to it from another.
+func TestDemandExplainsGrowthButHidesNoLeak(t *testing.T) {
+	for _, leakPerMinute := range []float64{0, 1.0 / 3} {
+		r := new(recording)
+		for minute := range 120 {
+			add := func(of string, values map[string]float64) {
+				at := r.Start.Add(time.Duration(minute) * time.Minute)
+				r.samples = append(r.samples, sample{At: at, Of: of, Values: values})
+			}
+			role, moved := float64(minute/90), float64(minute/6)
+			add("other", map[string]float64{userConnections: 20 - moved})
+			add("node", map[string]float64{isPrimary: role, userConnections: moved})
+			add("node", map[string]float64{descriptors: 10*role + moved + leakPerMinute*float64(minute)})
+		}
+		growth := func(of, measure string) float64 {
+			series := r.collectSeries()[seriesName{of, measure}]
+			return math.Round(fixture.Must(fitTrend(series, time.Hour, 2*time.Hour))(t).growth)
+		}
+		fixture.Equal(t, growth("node", descriptors), 60*leakPerMinute)
+		fixture.Equal(t, growth(allNodes, userConnections), 0)
 	}
 }
 

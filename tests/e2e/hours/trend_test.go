@@ -9,6 +9,8 @@ import (
 type point struct {
 	at    time.Duration
 	value float64
+	// ofPrimary is set for a sample of a node that was the primary then.
+	ofPrimary bool
 }
 
 // trend describes a series within a window of time.
@@ -22,27 +24,49 @@ const bucketCount = 12
 
 // fitTrend divides a window into buckets, and takes the median of each, which ignores the peaks of
 // a fault. The slope is the median of the slopes between all pairs of buckets (Theil and Sen),
-// which ignores a few unusual buckets, as when a node was the primary for a while.
+// which ignores a few unusual buckets. A primary needs more than a backup, so only buckets in which
+// a node mostly had the same role make a pair.
 func fitTrend(series []point, begin, end time.Duration) (trend, error) {
-	var buckets [bucketCount][]float64
+	var buckets [bucketCount]bucket
 	for _, p := range series {
 		if p.at >= begin && p.at < end {
-			i := (p.at - begin) * bucketCount / (end - begin)
-			buckets[i] = append(buckets[i], p.value)
+			buckets[(p.at-begin)*bucketCount/(end-begin)].add(p)
 		}
 	}
 	var levels, slopes []float64
-	for i, values := range buckets {
-		if len(values) == 0 {
+	for i, b := range buckets {
+		if len(b.values()) == 0 {
 			return trend{}, fmt.Errorf("part %d of %d of its time has no samples", i+1, bucketCount)
 		}
-		level := median(values)
+		level := median(b.values())
 		for j, earlier := range levels {
-			slopes = append(slopes, (level-earlier)/float64(i-j))
+			if buckets[j].isMostlyPrimary() == b.isMostlyPrimary() {
+				slopes = append(slopes, (level-earlier)/float64(i-j))
+			}
 		}
 		levels = append(levels, level)
 	}
 	return trend{median(levels), median(slopes) * bucketCount}, nil
+}
+
+type bucket struct{ ofPrimary, others []float64 }
+
+func (b *bucket) add(p point) {
+	if p.ofPrimary {
+		b.ofPrimary = append(b.ofPrimary, p.value)
+	} else {
+		b.others = append(b.others, p.value)
+	}
+}
+
+func (b *bucket) isMostlyPrimary() bool { return len(b.ofPrimary) > len(b.others) }
+
+// values returns those of the role that has more.
+func (b *bucket) values() []float64 {
+	if b.isMostlyPrimary() {
+		return b.ofPrimary
+	}
+	return b.others
 }
 
 func median(values []float64) float64 {
@@ -67,4 +91,6 @@ var tolerances = map[string]tolerance{
 	otherFiles:     {0.5, 0},
 	otherFileCount: {4, 0},
 	latency:        {10, 0.15},
+
+	userConnections: {4, 0},
 }

@@ -7,6 +7,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"concordat/governance/tables"
+	"concordat/ledger"
 )
 
 // minTrendDuration is the shortest run whose trends count. In the first hour caches fill.
@@ -36,6 +39,7 @@ func judge(r *recording) *verdict {
 		v.fail("%v", err)
 	}
 	v.judgeRecurringJob(r)
+	v.judgeSealedSecrets(r)
 	v.judgeSeries(r)
 	return v
 }
@@ -110,6 +114,27 @@ func (v *verdict) judgeRecurringJob(r *recording) {
 	}
 }
 
+// judgeSealedSecrets allows a node one file for each secret of the ledger. It keeps the older ones,
+// because each opens the copies of the ledger that end while it was the newest.
+func (v *verdict) judgeSealedSecrets(r *recording) {
+	most := 0
+	for _, s := range r.samples {
+		most = max(most, int(s.Values[sealedSecrets]))
+	}
+	secrets := 0
+	for _, raw := range r.ledger.Entries {
+		if e, err := ledger.ParseEntry(raw); err == nil {
+			if _, ok := e.Public.Writes.Single(tables.HistoricalSecretTable); ok {
+				secrets++
+			}
+		}
+	}
+	v.report("\nThe ledger has %d secrets, and a node has sealed at most %d.", secrets, most)
+	if most > secrets {
+		v.fail("a node has more sealed secrets than the ledger has secrets")
+	}
+}
+
 type seriesName struct{ of, measure string }
 
 // judgedSeries lists what must not grow. A restart empties a node's memory and its state folder,
@@ -133,7 +158,7 @@ func judgedSeries() (list []seriesName) {
 	for _, name := range answerNames() {
 		list = append(list, seriesName{name, latency})
 	}
-	return list
+	return append(list, seriesName{allNodes, userConnections})
 }
 
 // reportedSeries lists what may grow. After a crash, a node keeps a file with entries that were
@@ -149,10 +174,17 @@ func reportedSeries() []seriesName {
 // collectSeries counts the latency of an event from the call that ordered its job.
 func (r *recording) collectSeries() map[seriesName][]point {
 	series := map[seriesName][]point{}
+	demand := demands{}
 	for _, s := range r.samples {
+		at := s.At.Sub(r.Start)
+		if _, ok := s.Values[userConnections]; ok {
+			demand[s.Of] = s.Values
+			name := seriesName{allNodes, userConnections}
+			series[name] = append(series[name], point{at: at, value: demand.connections()})
+		}
 		for measure, value := range s.Values {
 			name := seriesName{s.Of, measure}
-			series[name] = append(series[name], point{s.At.Sub(r.Start), value})
+			series[name] = append(series[name], demand.adjust(name, point{at: at, value: value}))
 		}
 	}
 	orderedAt := map[string]time.Duration{}
@@ -166,7 +198,7 @@ func (r *recording) collectSeries() map[seriesName][]point {
 		if a.Name == event {
 			took = a.Call - orderedAt[a.Got]
 		}
-		series[name] = append(series[name], point{a.Call, took.Seconds() * 1000})
+		series[name] = append(series[name], point{at: a.Call, value: took.Seconds() * 1000})
 	}
 	return series
 }
