@@ -77,7 +77,7 @@ type NodeStatus struct {
 	// Files are the verified files on its disk, and Damaged the others.
 	Files   []Name `json:"files,omitempty"`
 	Damaged []Name `json:"damaged,omitempty"`
-	// DiskError: the node cannot list, write or remove its files, or their folder hangs.
+	// DiskError: the node cannot read, write or remove its files, or their folder hangs.
 	DiskError bool `json:"disk_error,omitempty"`
 	// BackupFiles are those that backups have reported to the node.
 	BackupFiles []Name `json:"backup_files,omitempty"`

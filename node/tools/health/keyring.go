@@ -98,14 +98,16 @@ func (s *Summary) judgeKeyringNodes(k *keyring.Status) string {
 func (s *Summary) judgeKeyringDisks(k *keyring.Status) {
 	for _, n := range k.Nodes {
 		fault := "has a damaged file of the keyring"
+		task := "its operator has to check its log, and the disk of keyring.directory"
 		if n.DiskError {
-			fault = "cannot list, write or remove its files of the keyring"
+			fault = "cannot read, write or remove its files of the keyring"
+			task += "; if the log calls backups.json damaged, remove that file, and run each backup again"
 		} else if len(n.Damaged) == 0 {
 			continue
 		}
 		fault = "node " + shortIDs([]string{n.NodeID}) + " " + fault
 		s.report(Notice, fault)
-		s.addTask("%s: its operator has to check its log, and the disk of keyring.directory", fault)
+		s.addTask("%s: %s", fault, task)
 	}
 }
 

@@ -31,7 +31,7 @@ func TestTheKeyringIsJudged(t *testing.T) {
 		{func(k *status) { k.Nodes[1].Loaded = false }, NotReady, "node b… lacks the keyring"},
 		{func(k *status) { k.Nodes[1] = keyring.NodeStatus{Silent: true} }, None, "on 1 of 2"},
 		{func(k *status) { k.Nodes[1].Damaged = files }, Notice, "node b… has a damaged file"},
-		{func(k *status) { k.Nodes[1].DiskError = true }, Notice, "cannot list, write or remove"},
+		{func(k *status) { k.Nodes[1].DiskError = true }, Notice, "cannot read, write or remove"},
 		{func(k *status) { k.Members[0].Report = nil }, Notice, "NO follower or backup"},
 		{func(k *status) { k.Record.ID = "cd" }, Notice, "NO follower or backup"},
 		{func(k *status) { k.Members, k.Nodes[0].BackupFiles = nil, files }, None, "has a copy"},

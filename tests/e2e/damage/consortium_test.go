@@ -22,8 +22,8 @@ import (
 	"concordat/tests/service"
 )
 
-// consortium is the service of docs/DEPLOY.md with the built-in ledger, a model, a backup and an
-// archive.
+// consortium is the service of docs/DEPLOY.md with the built-in ledger, a model, a keyring, a
+// backup and an archive.
 type consortium struct {
 	*testing.T
 	orgs    []*orgs.Org
@@ -62,6 +62,7 @@ func found(t *testing.T, recovered bool) *consortium {
 	gateway := c.startGateway()
 	c.foundByTheManual()
 	c.addUserAndModel()
+	c.pass("gov new set_erasure --grace 7d")
 	for round := range rounds {
 		c.append(fmt.Sprint("round ", round))
 		if recovered && round == 1 {

@@ -214,8 +214,17 @@ func (k *trial) checkReported() {
 	stays := func(folder string) bool {
 		return k.file.folder() == folder && k.file.is(lasts) && k.isStillDamaged()
 	}
-	if stays("follower") {
+	if isReplaced := k.file.isKeyring() && k.damaged == nil; stays("follower") && !isReplaced {
 		k.repairFollower()
+	}
+	if k.file.isKeyring() && k.file.folder() != "backup" {
+		k.await("the folder has a keyring again", func() error {
+			pattern := k.owner().Path(k.file.folder() + "/keyring/keyring_*")
+			if files, _ := filepath.Glob(pattern); len(files) == 0 {
+				return errors.New("it has none")
+			}
+			return nil
+		})
 	}
 	k.await("status tells the truth", func() error {
 		result := k.owner().Run("concordat status")
@@ -262,9 +271,15 @@ func (k *trial) expectAdvice(who, text string) {
 var namedSeqno = regexp.MustCompile(`(?i)(?:transactions?|entry|entries|seqnos?|from|to|failed:) ` +
 	`(?:\d+\.)?(\d+)`)
 
+var noKeyring = regexp.MustCompile(`no copy has the keyring|keyring, and this copy has no good file`)
+
 // namesFile reports whether a text has the file's name. For a ledger file, one of its transactions
-// will do: a file that is gone has left no name.
+// will do: a file that is gone has left no name. Any file of the keyring replaces another, so a
+// text may also say that none is left.
 func (k *trial) namesFile(text string) bool {
+	if k.file.isKeyring() && noKeyring.MatchString(text) {
+		return true
+	}
 	return strings.Contains(text, filepath.Base(k.file.path)) ||
 		slices.ContainsFunc(namedSeqno.FindAllStringSubmatch(text, -1), func(m []string) bool {
 			seqno, _ := file{path: m[1]}.seqnos()

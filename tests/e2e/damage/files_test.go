@@ -38,6 +38,7 @@ const (
 	completeFile = `ledger_\d+-\d+\.committed`
 	openFile     = `ledger_\d+(-\d+)?`
 	snapshotFile = `snapshot_\d+_\d+\.committed`
+	keyringFile  = `keyring/keyring_[\w.-]+`
 )
 
 var kinds = []kind{
@@ -47,6 +48,8 @@ var kinds = []kind{
 	{"node-seats", `node/ledger/seats\.txt`, 0},
 	{"node-snapshot", `node/snapshots/` + snapshotFile, recovers | lasts | ordered},
 	{"node-model", `node/models/[0-9a-f-]+\.sealed`, recovers | lasts},
+	{"node-keyring", `node/` + keyringFile, recovers | lasts},
+	{"node-backup-reports", `node/keyring/backups\.json`, 0},
 	{"node-sealed-secret", `node/sealed/\d+\.sealed\.json`, ordered},
 	{"node-sealing-key", `node/virtual_sealing\.key`, 0},
 	{"node-state", `node/state/(spill|index|private)/(LOCK|\d+\.sst)`, 0},
@@ -60,6 +63,7 @@ var kinds = []kind{
 
 	{"follower-ledger", `follower/ledger/` + completeFile, recovers | lasts | ordered},
 	{"follower-open-ledger", `follower/ledger/` + openFile, recovers},
+	{"follower-keyring", `follower/` + keyringFile, recovers | lasts},
 	{"follower-aside", `follower/aside/.*`, 0},
 	{"follower-index", `follower/follow/index`, 0},
 	{"follower-lock", `follower/follow/lock`, 0},
@@ -73,6 +77,7 @@ var kinds = []kind{
 	{"backup-ledger", `backup/ledger/` + completeFile, recovers | lasts | ordered},
 	{"backup-snapshot", `backup/snapshots/` + snapshotFile, recovers | lasts | ordered},
 	{"backup-model", `backup/models/[0-9a-f-]+\.sealed`, recovers | lasts},
+	{"backup-keyring", `backup/` + keyringFile, recovers | lasts},
 	{"backup-tail", `backup/(ledger\.tail|snapshot\.waiting)`, 0},
 	{"backup-state", `backup/backup\.json`, recovers},
 	{"backup-service-cert", `backup/service_cert\.pem`, recovers},
@@ -86,6 +91,8 @@ type file struct {
 }
 
 func (f file) is(t trait) bool { return f.traits&t != 0 }
+
+func (f file) isKeyring() bool { return strings.HasSuffix(f.name, "-keyring") }
 
 // folder returns "node", "follower" or "backup".
 func (f file) folder() string { return f.name[:strings.Index(f.name, "-")] }
