@@ -120,10 +120,22 @@ func (c *Core) giveWay(successor uint64) {
 // canWinElection reports whether a successor has this leader's whole log, or does not need its
 // vote. A stalled node refuses its vote to a shorter log, and does not stand itself.
 func (c *Core) canWinElection(successor uint64) bool {
-	p, _ := c.progressOf(successor)
-	return p.Match == c.log.lastIndex() || c.isQuorum(func(id uint64) bool {
+	canVote := func(id uint64) bool {
 		return id != c.cfg.ID && c.isAlive(id) && c.reportOn(id).Stall.Part != health.Disk
+	}
+	if c.health.own.Stall.Part != health.Disk {
+		return c.hasWholeLog(successor) || c.isQuorum(canVote)
+	}
+	// A vote waits for the disk, so this node has none. Disks of one size fill up one after the
+	// other, so a node that is about to stall counts only if it has nothing left to write.
+	return c.isQuorum(func(id uint64) bool {
+		return canVote(id) && (c.hasWholeLog(id) || !c.reportOn(id).Probation)
 	})
+}
+
+func (c *Core) hasWholeLog(id uint64) bool {
+	p, _ := c.progressOf(id)
+	return p.Match == c.log.lastIndex()
 }
 
 // stepDown ends this node's lead with one small message, which asks the successor to campaign at

@@ -94,6 +94,22 @@ func TestDisksThatAreAllSlowDeposeNoPrimary(t *testing.T) {
 	}
 }
 
+// A vote waits for the disk, so the one node with room could not win an election.
+func TestDisksThatFillOneAfterTheOtherDeposeNoPrimary(t *testing.T) {
+	for later := 1; later < stallTicks-1; later += 6 {
+		n := nodesAfterFirstWrite(t, 3, nil)
+		n.nodes[1].held["disk"] = true
+		n.writeAndDeliver(1, 1)
+		n.pass(later)
+		n.nodes[3].held["disk"] = true
+		n.writeAndDeliver(1, 1)
+		n.pass(5 * stallTicks)
+		if n.nodes[1].core.leadTerm == 0 {
+			t.Errorf("the primary has stepped down, when the second disk filled %d ticks later", later)
+		}
+	}
+}
+
 func TestALargeEntryGetsTimeOnTheDisk(t *testing.T) {
 	n := nodesAfterFirstWrite(t, 3, nil)
 	n.nodes[1].held["disk"] = true

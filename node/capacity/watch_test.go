@@ -246,6 +246,12 @@ func TestLowSpaceIsLogged(t *testing.T) {
 	w.others["n2"] = Ample
 	w.free(500)
 	lines("INFO room again", "INFO takes writes again")
+	w.others["n2"] = Full
+	w.free(500)
+	lines("ERROR refused=all")
+	w.backup = true // a node that no longer leads knows nothing of the service's disks
+	w.free(500)
+	lines()
 }
 
 func TestReportsOfOtherVersions(t *testing.T) {
