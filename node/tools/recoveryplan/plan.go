@@ -155,7 +155,8 @@ func (p *Plan) warnOfServices(c *Copy) {
 		p.warnUnsafe("%s shows that a later service was opened, and the best copy lacks it: look for a copy of that service, or members have to accept the loss", c.Leftovers.File)
 	}
 	if at := c.Leftovers.Signed[best.Services.Newest().Key]; lineage.Later(at, best.LastSigned) {
-		p.warnUnsafe("files that %s has set aside are signed up to %s, and the best copy up to %s: look for a copy that goes further", c.Ledger, at, best.LastSigned)
+		p.warnUnsafe("files that %s has set aside are signed up to %s, and the best copy up to %s: look for a copy that goes further, with transaction %d and those after it",
+			c.Ledger, at, best.LastSigned, min(best.LastSigned.Seqno+1, at.Seqno))
 	}
 }
 
