@@ -7,6 +7,7 @@ import (
 	"crypto/elliptic"
 	"crypto/fips140"
 	"crypto/sha256"
+	"maps"
 	"sync"
 	"sync/atomic"
 
@@ -23,6 +24,9 @@ const (
 	// usesBeforeTable is the number of signatures after which a key gets a table. A table costs
 	// about as much as six verifications without one, and saves five sixths of each.
 	usesBeforeTable = 8
+	// maxIdleLookups is the number of lookups after which a Verifiers may drop a key that was not
+	// among them, such as that of a former primary. To make its table again costs far less.
+	maxIdleLookups = 1024
 )
 
 // Verifier checks many signatures of one key. On P-384 it is about five times as fast as
@@ -170,7 +174,11 @@ func (c *Verifiers) Of(pub *ecdsa.PublicKey) *Verifier {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.clock++
+	if c.clock++; c.clock%maxIdleLookups == 0 {
+		maps.DeleteFunc(c.byPoint, func(_ string, v *cachedVerifier) bool {
+			return c.clock-v.lastUse > maxIdleLookups
+		})
+	}
 	v, ok := c.byPoint[string(point)]
 	if !ok {
 		v = &cachedVerifier{Verifier: NewVerifier(pub)}

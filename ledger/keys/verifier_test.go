@@ -222,6 +222,19 @@ func TestVerifiersEvictLeastRecentlyUsed(t *testing.T) {
 	}
 }
 
+func TestVerifiersDropTheKeyOfAFormerPrimary(t *testing.T) {
+	var cache Verifiers
+	cache.Of(newKey(t, elliptic.P384()).Public())
+	busy := newKey(t, elliptic.P384()).Public()
+	kept := cache.Of(busy)
+	for range 2 * maxIdleLookups {
+		if cache.Of(busy) != kept {
+			t.Fatal("the busy key was dropped")
+		}
+	}
+	fixture.Equal(t, len(cache.byPoint), 1, "cached keys")
+}
+
 // Compares verdicts over any digest and any bytes as a signature.
 func FuzzVerifier(f *testing.F) {
 	// below n: its first bytes are not all ones
