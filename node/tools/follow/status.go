@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+	"unicode/utf8"
 
 	"concordat/governance/electorate"
 	"concordat/ledger"
@@ -77,6 +78,9 @@ func (m *Memory) Status() (*Status, error) {
 	text, err := readUpTo(file, maxStatusBytes)
 	if err != nil {
 		return nil, err
+	}
+	if !utf8.Valid(text) { // json.Unmarshal would replace such bytes without a word
+		return nil, fmt.Errorf("%s is damaged: a running follower writes it anew", file)
 	}
 	if err := json.Unmarshal(text, s); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
