@@ -127,9 +127,10 @@ func (c *Core) canWinElection(successor uint64) bool {
 		return c.hasWholeLog(successor) || c.isQuorum(canVote)
 	}
 	// A vote waits for the disk, so this node has none. Disks of one size fill up one after the
-	// other, so a node that is about to stall counts only if it has nothing left to write.
+	// other, so a node that has yet to store entries gets the time to report a stall of its own.
+	wouldHaveReported := c.health.clock.Now >= c.lead.stepDownAt+c.cfg.StallTimeout
 	return c.isQuorum(func(id uint64) bool {
-		return canVote(id) && (c.hasWholeLog(id) || !c.reportOn(id).Probation)
+		return canVote(id) && (c.hasWholeLog(id) || wouldHaveReported)
 	})
 }
 

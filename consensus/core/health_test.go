@@ -96,18 +96,38 @@ func TestDisksThatAreAllSlowDeposeNoPrimary(t *testing.T) {
 
 // A vote waits for the disk, so the one node with room could not win an election.
 func TestDisksThatFillOneAfterTheOtherDeposeNoPrimary(t *testing.T) {
-	for later := 1; later < stallTicks-1; later += 6 {
+	for later := 1; later <= stallTicks; later += 7 {
 		n := nodesAfterFirstWrite(t, 3, nil)
 		n.nodes[1].held["disk"] = true
 		n.writeAndDeliver(1, 1)
 		n.pass(later)
 		n.nodes[3].held["disk"] = true
 		n.writeAndDeliver(1, 1)
-		n.pass(5 * stallTicks)
+		for range stallTicks / 2 { // notices come once a second
+			n.tick(9, 0)
+			n.pass(1)
+		}
 		if n.nodes[1].core.leadTerm == 0 {
 			t.Errorf("the primary has stepped down, when the second disk filled %d ticks later", later)
 		}
 	}
+}
+
+func TestAPrimaryWithAFrozenDiskGivesWayAlthoughItsEntriesDoNotArrive(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.nodes[1].held["disk"] = true
+	n.writeAndDeliver(1, 1)
+	n.write(1, 1)
+	for range 3 * stallTicks {
+		for _, id := range n.ids() {
+			n.nodes[id].now += 1e8
+			n.nodes[id].core.Tick(n.nodes[id].now)
+		}
+		n.deliver(1000, func(m *Message) bool {
+			return m.GetFrom() != 1 || m.GetTo() != 3 || m.GetType() != raftpb.MsgApp
+		})
+	}
+	fixture.Equal(t, n.leader(), 2, "the primary")
 }
 
 func TestALargeEntryGetsTimeOnTheDisk(t *testing.T) {
