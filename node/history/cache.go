@@ -309,8 +309,8 @@ func (c *Cache) completeSlice(r *rangeRequest, txs []*Transaction, covers []fetc
 		}
 	}
 	if err == nil && r.first+ledger.Seqno(len(r.txs)) <= r.last {
-		c.evictToSoftLimit()
 		c.requeue(r)
+		c.evictToSoftLimit(c.mu.long)
 		return
 	}
 	if r.done, r.err = true, err; err != nil {
@@ -318,7 +318,7 @@ func (c *Cache) completeSlice(r *rangeRequest, txs []*Transaction, covers []fetc
 	}
 	close(r.finished)
 	c.releaseLongSlot(r)
-	c.evictToSoftLimit()
+	c.evictToSoftLimit(c.mu.long + 1)
 	heap.Push(&c.mu.done, r)
 }
 
@@ -375,10 +375,14 @@ func (c *Cache) ensureFreeHandle() bool {
 	return len(c.mu.handles) < c.maxHandles
 }
 
-// evictToSoftLimit removes the requests that expire soonest until the soft limit holds, or only the
-// newest request is left.
-func (c *Cache) evictToSoftLimit() {
+// evictToSoftLimit removes the requests that expire soonest until the soft limit holds. others
+// counts those that hold memory and are not in mu.done. maxFetches ranges always fit, whatever
+// their overhead: a handler that needs them together would otherwise never get them.
+func (c *Cache) evictToSoftLimit(others int) {
 	for c.mu.bytes > c.cfg.SoftLimit && len(c.mu.done) > 0 {
+		if isRange := len(c.mu.done[0].txs) > 1; isRange && len(c.mu.done)+others <= maxFetches {
+			return
+		}
 		c.dropRequest(c.mu.done[0].key)
 	}
 }

@@ -65,3 +65,19 @@ func TestTheCacheCountsTheHeapThatItHolds(t *testing.T) {
 		}
 	}
 }
+
+func TestFourRangesFitWhateverTheirOverhead(t *testing.T) {
+	b := buildLedgerOf(t, 200, 0, 50, tinyRows)
+	c, now := newTestCache(t, b, 0)
+	fixture.Must(awaitRange(t, c, 0, 1, 200))(t)
+	c.mu.Lock()
+	c.cfg.SoftLimit = maxFetches * (c.mu.done[0].txBytes + c.mu.done[0].signatureBytes)
+	c.mu.Unlock()
+	for handle := range uint64(maxFetches + 1) {
+		now.advance(time.Second)
+		fixture.Must(awaitRange(t, c, handle, 1, 200))(t)
+	}
+	for handle := range uint64(maxFetches + 1) {
+		fixture.Equal(t, c.Drop(handle), handle > 0, "whether the cache has the range", handle)
+	}
+}
