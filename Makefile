@@ -240,8 +240,8 @@ soak: storms powercuts damage ## what is run now and then, hours: 5000 simulatio
 	$(MAKE) robustness ROBUSTNESS_ARGS='-run NoElection -steady 30m -v' LINKS=10mbit,300ms,1%
 	GO=$(GO) bash tests/run/engine 200000 $$(date +%s) 30m
 	GO=$(GO) bash tests/run/confinement 100000 $$(date +%s) 30m
-	$(GOTEST) ./js-apps/runtime -run '^$$' -fuzz '^FuzzLimits$$' -fuzztime 15m
-	$(GOTEST) ./js-apps/api -run '^$$' -fuzz '^FuzzArguments$$' -fuzztime 15m
+	$(GOTEST) ./js-apps/runtime -run '^$$' -fuzz '^FuzzLimits$$' -fuzztime 15m -fuzzminimizetime 20x
+	$(GOTEST) ./js-apps/api -run '^$$' -fuzz '^FuzzArguments$$' -fuzztime 15m -fuzzminimizetime 20x
 
 enclave: build ## a node for Intel SGX, signed, with its measurement: SIZE=small, medium or large; AGAINST=FILE compares (needs EGo)
 	@GO=$(GO) bash tests/run/enclave $(SIZE)
