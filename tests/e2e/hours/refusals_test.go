@@ -196,6 +196,15 @@ func TestDemandExplainsGrowthButHidesNoLeak(t *testing.T) {
 	}
 }
 
+func TestTheTrendRuleRefusesALeakThatOnlyAPrimaryHas(t *testing.T) {
+	var series []point
+	for minute := range 120 {
+		at, leaked := time.Duration(minute)*time.Minute, float64(max(minute-100, 0))
+		series = append(series, point{at, leaked, minute >= 100})
+	}
+	fixture.Equal(t, fixture.Must(fitTrend(series, time.Hour, 2*time.Hour))(t).growth, 20)
+}
+
 func TestAStrayFileDoesNotCountAsTheLedger(t *testing.T) {
 	file := &fstest.MapFile{Data: make([]byte, 1e6)}
 	got := fixture.Must(measureFolder(fstest.MapFS{

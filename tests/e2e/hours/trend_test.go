@@ -20,7 +20,10 @@ type trend struct {
 	growth float64
 }
 
-const bucketCount = 12
+const (
+	bucketCount      = 12
+	minBucketsOfRole = 3
+)
 
 // fitTrend divides a window into buckets, and takes the median of each, which ignores the peaks of
 // a fault. The slope is the median of the slopes between all pairs of buckets (Theil and Sen),
@@ -33,20 +36,28 @@ func fitTrend(series []point, begin, end time.Duration) (trend, error) {
 			buckets[(p.at-begin)*bucketCount/(end-begin)].add(p)
 		}
 	}
-	var levels, slopes []float64
+	var levels []float64
+	slopes, count := map[bool][]float64{}, map[bool]int{} // by role
 	for i, b := range buckets {
 		if len(b.values()) == 0 {
 			return trend{}, fmt.Errorf("part %d of %d of its time has no samples", i+1, bucketCount)
 		}
-		level := median(b.values())
+		level, role := median(b.values()), b.isMostlyPrimary()
 		for j, earlier := range levels {
-			if buckets[j].isMostlyPrimary() == b.isMostlyPrimary() {
-				slopes = append(slopes, (level-earlier)/float64(i-j))
+			if buckets[j].isMostlyPrimary() == role {
+				slopes[role] = append(slopes[role], (level-earlier)/float64(i-j))
 			}
 		}
 		levels = append(levels, level)
+		count[role]++
 	}
-	return trend{median(levels), median(slopes) * bucketCount}, nil
+	growth := median(slices.Concat(slopes[true], slopes[false])) * bucketCount
+	for role, ofRole := range slopes { // the rarer role may have a leak of its own
+		if count[role] >= minBucketsOfRole {
+			growth = max(growth, median(ofRole)*float64(count[role]))
+		}
+	}
+	return trend{median(levels), growth}, nil
 }
 
 type bucket struct{ ofPrimary, others []float64 }
