@@ -148,6 +148,7 @@ func (w *world) recoverService(r crashedDisk) {
 	o := w.reference.originAt(w, last.Seqno)
 	o.View = last.View + 2
 	w.history.dropLost(last, o.View)
+	clear(w.reference.forced) // the id of a lost transaction may become that of a signature
 	n.startCore(core.Config{Origin: o}, writer)
 	w.runOnNode(n, n.core.Campaign)
 }
