@@ -28,6 +28,10 @@ const maxMisses = 100
 func newRootHistory() rootHistory { return rootHistory{hashed: merkle.New(), oldest: merkle.New()} }
 
 func (r *rootHistory) appendLeaf(leaf ledger.Digest) {
+	if len(r.leaves) >= retainedRoots && cap(r.leaves) < 2*retainedRoots {
+		// A long ledger gets all its room at once, so that a follower's memory stays level.
+		r.leaves = append(make([]ledger.Digest, 0, 2*retainedRoots), r.leaves...)
+	}
 	r.leaves = append(r.leaves, leaf)
 	if r.size()%retainedRoots != 0 {
 		return
@@ -62,9 +66,11 @@ func (r *rootHistory) adoptTable(t *merkle.Table) {
 
 // trimLeaves drops the leaves that are no longer retained.
 func (r *rootHistory) trimLeaves() {
-	for ; len(r.leaves) > retainedRoots; r.leaves = r.leaves[1:] {
-		r.oldest.Append(r.leaves[0])
+	excess := max(len(r.leaves)-retainedRoots, 0)
+	for _, leaf := range r.leaves[:excess] {
+		r.oldest.Append(leaf)
 	}
+	r.leaves = slices.Delete(r.leaves, 0, excess)
 }
 
 // containsFunc reports whether f accepts one of the roots. It begins with the newest, which nearly

@@ -119,3 +119,16 @@ func TestMemory(t *testing.T) {
 		t.Errorf("after %d entries of an application: %+v", 20*flushIntervalEntries, s)
 	}
 }
+
+func TestTheLeavesOfALongLedgerTakeAConstantRoom(t *testing.T) {
+	r := newRootHistory()
+	for entries := range 3 * retainedRoots {
+		r.appendLeaf(ledger.Digest{})
+		if entries%50_000 == 0 {
+			r.trimLeaves()
+		}
+		if entries > retainedRoots && cap(r.leaves) != 2*retainedRoots {
+			t.Fatalf("there is room for %d leaves after %d entries", cap(r.leaves), entries)
+		}
+	}
+}
