@@ -242,7 +242,7 @@ func (w *Monitor) setServiceLevel(service Level) {
 		w.cfg.Log.Error("the disks of a majority of the nodes are nearly full: the service refuses writes, and takes them again by itself when there is room",
 			"state", service.String(), "refused",
 			map[bool]string{true: "all", false: "users"}[service == Full])
-	case service < Reserve && before >= Reserve && w.Status().Service != nil: // a backup cannot tell
+	case service < Reserve && before >= Reserve && w.Status().Service != nil: // a primary knows
 		w.cfg.Log.Info("the service takes writes again")
 	}
 }
