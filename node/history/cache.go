@@ -376,7 +376,7 @@ func (c *Cache) ensureFreeHandle() bool {
 }
 
 // evictToSoftLimit removes the requests that expire soonest until the soft limit holds. others
-// counts those that hold memory and are not in mu.done. maxFetches ranges always fit, whatever
+// counts those that hold memory and are not in mu.done. maxFetches ranges alone fit, whatever
 // their overhead: a handler that needs them together would otherwise never get them.
 func (c *Cache) evictToSoftLimit(others int) {
 	for c.mu.bytes > c.cfg.SoftLimit && len(c.mu.done) > 0 {
