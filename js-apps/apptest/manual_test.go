@@ -11,18 +11,16 @@ import (
 	"concordat/tests/manual"
 )
 
-// tablesApp deploys the examples of docs/TABLES.md as they are printed.
-func tablesApp(t *testing.T) *apptest.App {
+// manualApp deploys the examples of a page of the manual as they are printed. Each function in
+// parameters gets a route of its name, followed by those parameters of the path.
+func manualApp(t *testing.T, page string, parameters map[string]string) *apptest.App {
 	var module string
-	page := manual.Read(t, "TABLES.md").Text
-	for _, block := range strings.Split(page, "```js\n")[1:] {
+	for _, block := range strings.Split(manual.Read(t, page).Text, "```js\n")[1:] {
 		code, _, _ := strings.Cut(block, "```")
 		module += code
 	}
 	var endpoints []string
-	for function, path := range map[string]string{
-		"list": "", "put": "/{id}", "newest": "/{customer}", "migrate": "", "erase": "/{customer}",
-	} {
+	for function, path := range parameters {
 		endpoints = append(endpoints, fmt.Sprintf(`"/%s%s": {"post": {"js_module": "m.js",
 			"js_function": %[1]q, "mode": "readwrite", "authn_policies": []}}`, function, path))
 	}
@@ -32,32 +30,48 @@ func tablesApp(t *testing.T) *apptest.App {
 	})
 }
 
-func TestTheManualOfTables(t *testing.T) {
-	a := tablesApp(t)
-	call := func(target, body string) string {
-		return a.Do(apptest.Request{Method: "POST", Target: target, Body: body}).Text()
-	}
-	listAll := func() (ids []string) {
-		for target := "/list"; ; {
-			var page struct {
-				Orders []struct{ ID string }
-				Next   string
-			}
-			fixture.Decode(t, []byte(call(target, "")), &page)
-			for _, order := range page.Orders {
-				ids = append(ids, order.ID)
-			}
-			if target = "/list?after=" + page.Next; page.Next == "" {
-				return ids
-			}
-		}
-	}
-	var ids []string
-	for n := range 150 { // from before the index
+// putOrders stores orders of one customer, without any index, and returns their ids.
+func putOrders(a *apptest.App, count int) (ids []string) {
+	for n := range count {
 		ids = append(ids, fmt.Sprintf("%03d", n))
 		a.Put("orders", ids[n], fmt.Sprintf(`{"customer":"ann","id":%q}`, ids[n]))
 	}
-	fixture.SlicesEqual(t, listAll(), ids)
+	return ids
+}
+
+// listOrders follows next through all pages, and returns the ids of their orders.
+func listOrders(t *testing.T, a *apptest.App) (ids []string) {
+	for target := "/list"; ; {
+		var page struct {
+			Orders []struct{ ID string }
+			Next   string
+		}
+		response := a.Do(apptest.Request{Method: "POST", Target: target})
+		fixture.Decode(t, []byte(response.Text()), &page)
+		for _, order := range page.Orders {
+			ids = append(ids, order.ID)
+		}
+		if target = "/list?after=" + page.Next; page.Next == "" {
+			return ids
+		}
+	}
+}
+
+func TestTheSpecificationOfPages(t *testing.T) {
+	a := manualApp(t, "spec/modelling.md", map[string]string{"list": ""})
+	ids := putOrders(a, 120)
+	fixture.SlicesEqual(t, listOrders(t, a), ids)
+}
+
+func TestTheManualOfTables(t *testing.T) {
+	a := manualApp(t, "TABLES.md", map[string]string{
+		"list": "", "put": "/{id}", "newest": "/{customer}", "migrate": "", "erase": "/{customer}",
+	})
+	call := func(target, body string) string {
+		return a.Do(apptest.Request{Method: "POST", Target: target, Body: body}).Text()
+	}
+	ids := putOrders(a, 150)
+	fixture.SlicesEqual(t, listOrders(t, a), ids)
 	for _, step := range []struct{ target, body, want string }{
 		{"/newest/ann", "", `[]`},
 		{"/migrate", "", `{"done":false}`},
@@ -71,5 +85,5 @@ func TestTheManualOfTables(t *testing.T) {
 	} {
 		fixture.Equal(t, call(step.target, step.body), step.want, step.target)
 	}
-	fixture.SlicesEqual(t, listAll(), []string{"007", "120"})
+	fixture.SlicesEqual(t, listOrders(t, a), []string{"007", "120"})
 }
