@@ -1,6 +1,7 @@
 package wan
 
 import (
+	"container/heap"
 	"encoding/binary"
 	"testing"
 	"time"
@@ -59,6 +60,15 @@ func TestLargePacketsAreLostInBothDirections(t *testing.T) {
 		fixture.Equal(t, send(narrow, sound, 0), want)
 		fixture.Equal(t, send(sound, narrow, 0), want)
 	}
+}
+
+func TestTheLongestLagIsKept(t *testing.T) {
+	var n Net
+	for _, lag := range []time.Duration{time.Hour, time.Second} {
+		heap.Push(&n.flights, flight{to: &Site{}, arrival: time.Now().Add(-lag)})
+		n.deliver()
+	}
+	fixture.Equal(t, n.LongestLag().Truncate(time.Hour), time.Hour)
 }
 
 func TestEachSegmentCountsWithItsHeaders(t *testing.T) {

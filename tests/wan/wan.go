@@ -36,6 +36,7 @@ type Net struct {
 	lastAddress netip.Addr
 	flights     flights
 	frameCount  uint64
+	longestLag  time.Duration
 	closed      bool
 	err         error // why carry returned early
 }
@@ -121,6 +122,14 @@ func (n *Net) Sent() (total int64) {
 	return total
 }
 
+// LongestLag returns the most that a packet has arrived later than its links say. While this process
+// waits for a processor, all links stand still.
+func (n *Net) LongestLag() time.Duration {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.longestLag
+}
+
 // Close ends the network. Its caller ends the processes at the sites.
 func (n *Net) Close() error {
 	n.mu.Lock()
@@ -197,6 +206,7 @@ func (n *Net) deliver() (next time.Time) {
 			return n.flights[0].arrival
 		}
 		f := heap.Pop(&n.flights).(flight)
+		n.longestLag = max(n.longestLag, now.Sub(f.arrival))
 		f.to.device.write(f.frame)
 	}
 	return time.Time{}

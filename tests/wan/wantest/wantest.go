@@ -19,12 +19,18 @@ func Check(t testing.TB, err error) {
 	fixture.Check(t, err)
 }
 
-// New makes a network that ends with the test.
+// New makes a network that ends with the test. If the test fails, it logs how late the links were,
+// since nodes cannot tell a starved test from an outage.
 func New(t testing.TB) *wan.Net {
 	t.Helper()
 	n, err := wan.New()
 	Check(t, err)
-	t.Cleanup(func() { fixture.NoError(t, n.Close()) })
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("the test delivered packets up to %v later than their links say", n.LongestLag())
+		}
+		fixture.NoError(t, n.Close())
+	})
 	return n
 }
 
