@@ -265,11 +265,21 @@ func (s *State) describeWayBack() (notes []string) {
 	} else if days := s.plannedTrialDays(); days > 0 {
 		notes = append(notes, fmt.Sprintf("The old code stays listed for %s after the last restart, so that operators can go back. If this upgrade fixes a security flaw, end that trial at once: %s", escape.Plural(days, "day", "days"), health.EndTrialCommand))
 	}
+	if s.plannedTrialDays() > 0 && s.mayOutgrowOldCode() {
+		notes = append(notes, "WARNING: releases before 0.3.0 lack unattended recovery. If the nodes run one of those, there is no trial: the service drops the old code at the last restart. To keep a way back, upgrade without --unattended first.")
+	}
 	if old := left[len(left)-1].code; len(s.listCode()) == 0 && old != (Code{}) {
 		back := State{Code: old}
 		notes = append(notes, "If operators have gone back for good, members give this upgrade up, which removes its code from the list: "+back.command()+" --vote")
 	}
 	return notes
+}
+
+// mayOutgrowOldCode reports whether this plan begins to use a feature that the old code may lack.
+// Nodes up to 0.3.0 do not tell their release, but only those of 0.3.0 can have an authority.
+func (s *State) mayOutgrowOldCode() bool {
+	return s.unattended && s.network.Approval == nil && s.network.Authority == "" &&
+		slices.ContainsFunc(s.trusted, func(n *node) bool { return !n.knowsUpgrades })
 }
 
 // DescribeConstitution says what an upgrade makes of a constitution, and which fixes it lacks then.

@@ -271,6 +271,31 @@ func TestThePlanShowsTheWayBack(t *testing.T) {
 	fixture.Contains(t, strings.Join(s.Notes(), " "), "takes no --trial-days")
 }
 
+// The service drops old code that lacks a feature in use, and 0.2.0 lacks unattended recovery.
+func TestThePlanWarnsIfItsOwnVoteCanEndTheTrial(t *testing.T) {
+	type changes = []func(*State)
+	hasAuthority := func(s *State) { s.network.Authority = "a certificate" }
+	oneMoved := func(s *State) { s.trusted[1] = newNode("b", newCode) }
+	for name, c := range map[string]struct {
+		changes
+		warns bool
+	}{
+		"nodes that may be of 0.2.0":  {changes{olderNodes, unattended}, true},
+		"after the first restart":     {changes{olderNodes, unattended, voted, oneMoved}, true},
+		"without --unattended":        {changes{olderNodes}, false},
+		"nodes of 0.4.0 or later":     {changes{unattended}, false},
+		"nodes that have the feature": {changes{olderNodes, unattended, hasAuthority}, false},
+		"without a trial":             {changes{olderNodes, unattended, func(s *State) { s.trialDays = new(0) }}, false},
+	} {
+		s := newState()
+		for _, change := range c.changes {
+			change(s)
+		}
+		warns := strings.Contains(strings.Join(s.Notes(), " "), "there is no trial")
+		fixture.Equal(t, warns, c.warns, name)
+	}
+}
+
 func TestUnattendedConfig(t *testing.T) {
 	const form = `{"network": {"node_to_node_interface": {"bind_address": "127.0.0.1:%d"},
 	"rpc_interfaces": {"main": {"bind_address": "127.0.0.1:8000"},

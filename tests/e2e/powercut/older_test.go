@@ -23,7 +23,8 @@ func TestAServiceOfTheSecondReleaseBecomesUnattended(t *testing.T) {
 		t.Skip("make powercuts runs it")
 	}
 	c := foundByHand(t, fixture.Must(revision.Build(fixture.Root(t), revision.Second, "./node/cmd/concordat"))(t))
-	t.Log(c.orgs[1].Run("concordat upgrade plan --unattended").Exits(0).Prints("the default of 0.2.0").Out)
+	t.Log(c.orgs[1].Run("concordat upgrade plan --unattended").Exits(0).
+		Prints("the default of 0.2.0", "there is no trial").Out)
 	c.voteUpgrade("--unattended")
 	for i, o := range []*orgs.Org{c.orgs[2], c.orgs[1], c.orgs[0]} {
 		o.Run("concordat upgrade config node/config.json --platform virtual").Exits(0)
@@ -36,7 +37,7 @@ func TestAServiceOfTheSecondReleaseBecomesUnattended(t *testing.T) {
 		c.waitOpen(len(c.orgs))
 	}
 	c.checkUpgraded()
-	c.endTrial()
+	c.waitPrints("concordat upgrade plan", "No other code may join.") // with no vote for that
 	for _, o := range c.orgs {
 		o.Follower = o.Start("concordat follow --allow virtual")
 	}

@@ -69,8 +69,11 @@ func (c *consortium) upgradeNodes(isUnattended bool) {
 	}
 	if isUnattended {
 		c.voteUntil(propose, func() bool { return strings.Contains(c.bob.Run(plan).Out, upgraded) })
+		// 0.2.0 lacks unattended recovery, so its code is dropped without a trial or a vote.
+		c.await(c.bob, strings.TrimSuffix(c.endTrialLine(), " --vote"), upgraded)
+	} else {
+		c.endTrial()
 	}
-	c.endTrial()
 	c.checkConstitution()
 }
 

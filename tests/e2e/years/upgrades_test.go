@@ -50,8 +50,12 @@ func (c *consortium) upgradeAgain() {
 func (c *consortium) endTrial() {
 	_, plan := c.upgradeLines()
 	c.await(c.members[1], plan, upgraded)
-	c.run(c.members[1], lastLine(c.steps("UPGRADE.md", "### End the trial")[0]))
+	c.run(c.members[1], c.endTrialLine())
 	c.accept(c.members[2])
+}
+
+func (c *consortium) endTrialLine() string {
+	return lastLine(c.steps("UPGRADE.md", "### End the trial")[0])
 }
 
 // adoptFeatures deploys today's template, which names authors by account and takes idempotency
