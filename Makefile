@@ -281,7 +281,7 @@ BENCH = flags=$$(GO=$(GO) js-apps/runtime/engineflags) && $(GO) run $$flags ./te
 
 SECTIONS = all
 
-figures: needs build ## measure tests/bench/RESULTS.md, and write its tables and plots (root, 50 minutes, 20 GB of disk): SECTIONS=a,b for some
+figures: needs build ## measure tests/bench/RESULTS.md, and write its tables and plots (root, 50 to 80 minutes, 20 GB of disk): SECTIONS=a,b for some
 	@$(BENCH) -sections $(SECTIONS) -page tests/bench/RESULTS.md $(BENCH_ARGS)
 
 bench-sections: needs build ## the same, but only print the tables and check their limits

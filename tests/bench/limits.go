@@ -10,8 +10,8 @@ import (
 
 // limits guard the figures of RESULTS.md against regressions, by section. Each leaves room for the
 // noise between runs. Only ratios, sizes and times that a link decides have one, since other times
-// depend on the machine. A test checks the page against them, so a limit can be changed without a
-// new run.
+// depend on the machine. A test checks that the page names each limit that its figures miss, so a
+// limit can be changed without a new run.
 var limits = map[string][]page.Limit{
 	"commit": {
 		{Row: "committed writes ÷ etcd's puts", Column: "ratio", Least: 1.5},
