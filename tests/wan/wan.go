@@ -122,8 +122,8 @@ func (n *Net) Sent() (total int64) {
 	return total
 }
 
-// LongestLag returns the most that a packet has arrived later than its links say. While this process
-// waits for a processor, all links stand still.
+// LongestLag returns the most that a packet has arrived later than its links say. While this
+// process waits for a processor, all links stand still.
 func (n *Net) LongestLag() time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
