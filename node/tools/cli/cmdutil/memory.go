@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -40,6 +41,21 @@ func (m *MemoryFlags) AddFlags(c *cobra.Command, env func(string) string) {
 	c.Flags().BoolVar(&m.accept.KeyringLoss, "accept-keyring-loss", false,
 		"go on although no node of the recovered service has the keyring; sealed data is then unreadable")
 	m.cmd = c
+}
+
+// FollowerDir returns the folder of the member's follower: the one in CONCORDAT_MEMORY, or else
+// the profile's. It returns "" if there is none. The profile may be nil.
+func (a *App) FollowerDir(p *profile.Profile) string {
+	if path := a.Env("CONCORDAT_MEMORY"); path != "" && path != follow.NoMemory {
+		// A file is a root alone. A missing folder is for the command to report.
+		if info, err := os.Stat(path); err != nil || info.IsDir() {
+			return path
+		}
+	}
+	if p == nil {
+		return ""
+	}
+	return p.Memory
 }
 
 // FollowerRegistry returns the folder in which this user's followers register their directories.

@@ -2,10 +2,13 @@ package follow
 
 import (
 	"cmp"
+	"fmt"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 
+	"concordat/node/client"
+	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/founding"
@@ -25,10 +28,32 @@ func (a app) sourcesOfProfile(c *cobra.Command, f *followFlags, args []string) (
 	f.policy.AllowByDefault(p.Allow)
 	f.dir = cmp.Or(f.dir, p.Memory)
 	if dir, err := filepath.Abs(f.dir); err == nil && dir == p.Memory {
+		if err := a.checkNotLeftBehind(c, p); err != nil {
+			return nil, err
+		}
 		a.ApplyMember(c, p)
 	}
 	f.learn = true
 	return cmdutil.KnownURLs(p), nil
+}
+
+// checkNotLeftBehind refuses the profile's folder if the member's follower has gone on in another,
+// as under systemd. With the older memory it would approve a recovery that loses transactions.
+func (a app) checkNotLeftBehind(c *cobra.Command, p *profile.Profile) error {
+	dir := a.FollowerDir(p)
+	if dir == p.Memory {
+		return nil
+	}
+	named, errRoot := follow.MemoryIn(dir).Root()
+	cert, errCert := cmdutil.CredentialReader(c).ReadCert(p.MemberCert)
+	member, errID := client.MemberIDOf(cert)
+	if cmp.Or(errRoot, errCert, errID) != nil || named.Member != member {
+		return nil // the variable is for another member's commands
+	}
+	if own, err := follow.MemoryIn(p.Memory).Root(); err == nil && own.ID.Seqno >= named.ID.Seqno {
+		return nil
+	}
+	return cmdutil.Refused(fmt.Errorf("your follower in %s (CONCORDAT_MEMORY) is ahead of this folder, and a member must have only one: run it there, as by its systemd unit", dir))
 }
 
 // organisation returns whose follower this is: that of the member who signs, or the profile's.
@@ -47,13 +72,13 @@ func (f *followFlags) organisation(w follow.WatchOptions) (o follow.Organisation
 	return o
 }
 
-// folderOfProfile returns a follower's folder: the argument, or else the profile's.
-func folderOfProfile(c *cobra.Command, args []string) (string, error) {
+// findFolder returns a follower's folder: the argument, or else the member's.
+func (a app) findFolder(c *cobra.Command, args []string) (string, error) {
 	if len(args) == 1 {
 		return args[0], nil
 	}
-	if p := cmdutil.ActiveProfile(c); len(args) == 0 && p != nil && p.Memory != "" {
-		return p.Memory, nil
+	if dir := a.FollowerDir(cmdutil.ActiveProfile(c)); len(args) == 0 && dir != "" {
+		return dir, nil
 	}
 	return "", cmdutil.Usagef("want the follower's folder, not %d arguments", len(args))
 }

@@ -88,13 +88,13 @@ func (a app) statusCmd() *cobra.Command {
 		Use:   "status [DIR]",
 		Short: "Show a follower's status and alerts, with an exit code for cron",
 		Long: "Prints how far the follower in DIR has come, what other followers' roots showed, and its alerts. It only reads.\n" +
-			"Without DIR it takes the follower of the profile.\n\n" +
+			"Without DIR it takes the folder in CONCORDAT_MEMORY, or else the follower of the profile.\n\n" +
 			"Exit code 4: a fork, a service that lacks verified transactions, or weaker evidence. Exit code 5: the follower lags, or\n" +
 			"does not run. Exit code 3: any other alert but `recovered`.",
 		Example: "  concordat follow status copy",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error {
-			dir, err := folderOfProfile(c, args)
+			dir, err := a.findFolder(c, args)
 			if err != nil {
 				return err
 			}

@@ -44,8 +44,11 @@ func (a app) reportKeyringCmd() *cobra.Command {
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error {
 			if p := cmdutil.ActiveProfile(c); f.follower == "" && p != nil &&
-				p.MemberCert == f.signer.MemberCert && follow.IsFollowerDir(p.Memory) {
-				f.follower = p.Memory
+				p.MemberCert == f.signer.MemberCert {
+				// The profile names a folder also for a member who has no follower.
+				if dir := a.FollowerDir(p); dir != p.Memory || follow.IsFollowerDir(dir) {
+					f.follower = dir
+				}
 			}
 			switch {
 			case f.finish != "":
@@ -60,7 +63,7 @@ func (a app) reportKeyringCmd() *cobra.Command {
 	}
 	f.addFlags(c, a.Env)
 	c.Flags().StringVar(&f.follower, "follower", "",
-		"folder of the member's follower, whose reports then include these files (default: the profile's)")
+		"folder of the member's follower, whose reports then include these files (default: CONCORDAT_MEMORY, or the profile's)")
 	c.Flags().BoolVar(&f.none, "none", false,
 		"the organisation has no copy but those of its follower and its node")
 	return c
