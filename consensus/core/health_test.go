@@ -113,20 +113,41 @@ func TestDisksThatFillOneAfterTheOtherDeposeNoPrimary(t *testing.T) {
 	}
 }
 
-func TestAPrimaryWithAFrozenDiskGivesWayAlthoughItsEntriesDoNotArrive(t *testing.T) {
+// The second disk reports its stall in time even if a slow link delays the entry that fills it.
+func TestDisksThatFillBehindASlowLinkDeposeNoPrimary(t *testing.T) {
 	n := nodesAfterFirstWrite(t, 3, nil)
 	n.nodes[1].held["disk"] = true
 	n.writeAndDeliver(1, 1)
+	n.pass(stallTicks - 1)
+	n.nodes[3].held["disk"] = true
 	n.write(1, 1)
-	for range 3 * stallTicks {
+	n.tickWithoutEntriesTo(3, stallTicks*3/10)
+	for range stallTicks / 2 { // notices come once a second
+		n.tick(9, 0)
+		n.pass(1)
+	}
+	fixture.Equal(t, n.leader(), 1, "the primary")
+}
+
+// tickWithoutEntriesTo lets time pass while a node gets all messages but the entries of node 1.
+func (n *network) tickWithoutEntriesTo(to uint64, ticks int) {
+	for range ticks {
 		for _, id := range n.ids() {
 			n.nodes[id].now += 1e8
 			n.nodes[id].core.Tick(n.nodes[id].now)
 		}
 		n.deliver(1000, func(m *Message) bool {
-			return m.GetFrom() != 1 || m.GetTo() != 3 || m.GetType() != raftpb.MsgApp
+			return m.GetFrom() != 1 || m.GetTo() != to || m.GetType() != raftpb.MsgApp
 		})
 	}
+}
+
+func TestAPrimaryWithAFrozenDiskGivesWayAlthoughItsEntriesDoNotArrive(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.nodes[1].held["disk"] = true
+	n.writeAndDeliver(1, 1)
+	n.write(1, 1)
+	n.tickWithoutEntriesTo(3, 3*stallTicks)
 	fixture.Equal(t, n.leader(), 2, "the primary")
 }
 
