@@ -44,7 +44,7 @@ func TestAConsortiumUnderSystemd(t *testing.T) {
 		c.alice.run(`concordat call /app/notes/2 --as dave -X PUT -d '{"text": "a"}' --receipt new.json
 			concordat receipt verify new.json --service-cert ca_cert.pem; rm new.json`)
 	}
-	c.alice.run("ln -s /var/lib/concordat/alice/node")
+	c.alice.run("rm -r node; ln -s /var/lib/concordat/alice/node")
 	c.runSection("## Verify a receipt")
 	c.removePackage()
 }
@@ -113,16 +113,16 @@ func (c *consortium) moveToUnits() {
 		c.awaitHealth()
 		s.await("concordat follow status | grep 'it signs with its own key'")
 		s.run("systemctl stop terminal")
+		s.run("chown -R nobody: .") // as if an ordinary user had founded the service
 		s.run(ownLines(blocks[0]))
 		s.run(ownLines(blocks[1]))
-		s.run("rm -r node")
 		s.exports, _, _ = strings.Cut(ownLines(blocks[2]), "\n")
 		s.awaitLog(nodeUnit, joinedLine)
-		c.awaitHealth()
 		s.await(ownLines(blocks[2]))
 		s.checkConfined(nodeUnit, "concordat")
 		s.checkConfined(followerUnit, "concordat-follow")
 	}
+	c.alice.refuse("concordat follow --once", "is ahead of this folder")
 	c.alice.refuse("runuser -u concordat -- ls /var/lib/concordat-follow/alice", "Permission denied")
 	c.alice.refuse("ls /var/lib/concordat-follow/alice/member*_privk.pem", "No such file")
 	c.alice.refuse("cd /var/lib/concordat-follow/alice; concordat status", "belongs to another user")
@@ -212,8 +212,12 @@ dpkg-deb -Znone --build . /srv`
 func (c *consortium) upgradePackages() {
 	blocks := blocksOf(c.t, "DEPLOY.md", "### Upgrade the package")
 	c.alice.run(repackScript)
-	for _, s := range c.servers {
-		s.run("ln ../*.deb .")
+	version := c.alice.run("sed -n 's/^Version: //p' /tmp/later/DEBIAN/control")
+	for i := range blocks {
+		blocks[i].Script = strings.ReplaceAll(blocks[i].Script, "VERSION", version)
+	}
+	for _, s := range c.servers { // each keeps the previous package
+		s.run("ln ../*.deb .; cp /mnt/dist/concordat_*_amd64.deb .")
 	}
 	c.runLine(c.alice, blocks[0].Script)
 	c.runLine(c.bob, "concordat gov vote ID")
@@ -244,7 +248,7 @@ func (c *consortium) removePackage() {
 		fixture.Equal(c.t, c.carol.property(unit, "ActiveState"), "inactive", unit)
 		fixture.Equal(c.t, c.carol.property(unit, "LoadState"), "not-found", unit)
 	}
-	c.carol.run("apt-get install ./*.deb; systemctl start " + bothUnits)
+	c.carol.run("apt-get install ../*.deb; systemctl start " + bothUnits)
 	c.carol.awaitLog(nodeUnit, joinedLine)
 	c.awaitHealth()
 }
