@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"runtime/metrics"
 	"runtime/pprof"
 	"slices"
 	"strings"
@@ -64,6 +63,7 @@ func sampleThisProcess() {
 	if dir == "" || len(os.Args) < 2 || !slices.Contains(roles, os.Args[1]) {
 		return
 	}
+	runtime.MemProfileRate = heapProfileRate
 	name, pid := processName(os.Getenv(organisationEnv), os.Args[1]), os.Getpid()
 	logError := func(err error) {
 		if err != nil { // the verdict refuses a series with gaps
@@ -87,13 +87,11 @@ func sampleThisProcess() {
 }
 
 func measureThisProcess() (map[string]float64, error) {
-	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	metrics.Read(heap)
 	open, err := os.ReadDir("/proc/self/fd")
 	var pages, resident, ofFiles int
 	err = errors.Join(err, scanFile("/proc/self/statm", &pages, &resident, &ofFiles))
 	return map[string]float64{
-		liveHeap:       float64(heap[0].Value.Uint64()) / 1e6,
+		liveHeap:       measureLiveHeap() / 1e6,
 		residentMemory: float64((resident-ofFiles)*os.Getpagesize()) / 1e6,
 		descriptors:    float64(len(open)),
 		goroutines:     float64(runtime.NumGoroutine()),
