@@ -112,6 +112,7 @@ func TestProbesAreSharedAndOutlastAFrozenDisk(t *testing.T) {
 		expect(`"disk"`, `"far"`, 2)
 		close(w.node.frozen)
 		time.Sleep(time.Minute)
+		synctest.Wait() // The response did not wait for the probe that reads unreached.
 		w.node.unreached = ""
 		expect("", "", 3)
 		w.ledger = nil
