@@ -222,6 +222,7 @@ func (s *Set) Run(ctx context.Context, begin func() *kv.Tx) {
 	var workers sync.WaitGroup
 	workers.Go(func() { s.recorder.Run(ctx) })
 	workers.Go(func() { s.SweepEvents(ctx, s.recorder.Now) })
+	workers.Go(func() { s.DropStaleKeyIndexes(ctx) })
 	workers.Go(func() { s.models.Serve(ctx) })
 	workers.Go(func() { s.Scheduler.Run(ctx, s.Frontend) })
 	workers.Go(func() { s.builtin.run(ctx, begin) })

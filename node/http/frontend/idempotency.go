@@ -2,6 +2,7 @@ package frontend
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/retry"
 	"concordat/node/http/idempotency"
 	"concordat/node/http/server"
 )
@@ -41,7 +43,19 @@ const (
 	maxIdempotencyKey = 255
 	maxStoredResponse = 8 << 10 // headers and body
 	maxStoredHeaders  = maxFields - idempotency.AddedHeaders
+
+	staleIndexInterval = 5 * time.Second
 )
+
+// DropStaleKeyIndexes frees the index of idempotency keys after each view in which this node was
+// the primary, until ctx ends. A backup has no use for it.
+func (f *Frontend) DropStaleKeyIndexes(ctx context.Context) {
+	retry.Every(ctx, staleIndexInterval, func(context.Context) {
+		if l := f.currentLedger(); l != nil {
+			f.keys.DropStaleIndex(l.View())
+		}
+	})
+}
 
 // keyedRequest is a request that has a key.
 type keyedRequest struct {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"concordat/ledger"
 	"concordat/ledger/refusal"
@@ -398,6 +400,26 @@ func TestTheIndexHoldsForOneView(t *testing.T) {
 	defer tx.Release()
 	_, err := w.front.keys.Find(w.ledger, tx, &idempotency.Request{View: w.ledger.View()})
 	fixture.Equal(t, err, refusal.ErrNotPrimary)
+}
+
+func TestAFormerPrimaryDropsItsIndex(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newKeyedWorld(t)
+		w.post("x", keyHeader, "a")
+		defer fixture.Background(t, w.front.DropStaleKeyIndexes)()
+		request := &idempotency.Request{View: w.ledger.View()}
+		findLater := func() error {
+			time.Sleep(staleIndexInterval)
+			synctest.Wait()
+			tx := w.ledger.Begin()
+			defer tx.Release()
+			_, err := w.front.keys.Find(w.ledger, tx, request)
+			return err
+		}
+		fixture.Check(t, findLater())
+		w.ledger.rollback(1)
+		fixture.Equal(t, findLater(), refusal.ErrNotPrimary)
+	})
 }
 
 // viewsLedger has the view of each seqno from 1.

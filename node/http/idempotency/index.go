@@ -123,6 +123,17 @@ func (s *Store) endWrite(w *ringWrite, owner Digest, sequenced bool) {
 	}
 }
 
+// DropStaleIndex frees the index if a later view has begun. Within its own view the index must
+// stay, since it has keys whose rows are not in the table yet.
+func (s *Store) DropStaleIndex(current ledger.View) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if current > s.view {
+		s.view, s.ring, s.numbers, s.owned = 0, nil, nil, nil
+		s.reserve, s.aliases = keyReserve{}, aliasIndex{}
+	}
+}
+
 // The caller holds the lock for the remaining functions.
 
 // assignNumber returns the number of a key whose row the transaction has not found.

@@ -8,6 +8,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/kv"
+	"concordat/ledger/refusal"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/memory"
 )
@@ -19,11 +20,13 @@ type testLedger struct {
 	*kv.Store
 	seqno ledger.Seqno
 	reads int
+	// elections is how many views have begun since view 2.
+	elections ledger.View
 }
 
-func (l *testLedger) Begin() *kv.Tx    { l.reads++; return l.Store.Begin() }
-func (*testLedger) View() ledger.View  { return 2 }
-func (*testLedger) CanReplicate() bool { return true }
+func (l *testLedger) Begin() *kv.Tx     { l.reads++; return l.Store.Begin() }
+func (l *testLedger) View() ledger.View { return 2 + l.elections }
+func (*testLedger) CanReplicate() bool  { return true }
 
 var emptyResponse = make([]byte, responseHeadSize+4)
 
@@ -32,14 +35,14 @@ func (l *testLedger) submit(t *testing.T, s *Store, key, routes byte) (repeats b
 	tx := l.Store.Begin()
 	defer tx.Release()
 	r := &Request{
-		Key: Digest{key, routes}, Aliases: Aliases{{key, 1}}, Routes: uint64(routes), View: 2,
+		Key: Digest{key, routes}, Aliases: Aliases{{key, 1}}, Routes: uint64(routes), View: l.View(),
 	}
 	if fixture.Must(s.Find(l, tx, r))(t) != nil {
 		return true
 	}
 	fixture.Equal(t, s.Put(l, tx, r, KindResponse, emptyResponse), nil)
 	l.seqno++
-	l.Apply(ledger.TxID{View: 2, Seqno: l.seqno}, tx.WriteSet())
+	l.Apply(ledger.TxID{View: l.View(), Seqno: l.seqno}, tx.WriteSet())
 	s.End(r, true)
 	return false
 }
@@ -51,6 +54,25 @@ func TestTheIndexHasTwoLaps(t *testing.T) {
 		fixture.Equal(t, l.submit(t, s, key, 1), false)
 		fixture.Equal(t, len(s.numbers) <= 2*slots, true)
 	}
+}
+
+func TestTheIndexIsDroppedOnlyAfterItsView(t *testing.T) {
+	l, s := &testLedger{Store: memory.Store(t)}, NewStore(4)
+	l.submit(t, s, 1, 1)
+	tx, running := l.Store.Begin(), &Request{Key: Digest{2}, View: 2}
+	defer tx.Release()
+	fixture.Check(t, s.Put(l, tx, running, KindResponse, emptyResponse))
+	for _, view := range []ledger.View{0, 1, 2} { // 0 while no primary is known
+		s.DropStaleIndex(view)
+		fixture.Equal(t, len(s.numbers), 2, "in view", view)
+	}
+	l.elections++
+	s.DropStaleIndex(l.View())
+	fixture.Equal(t, s.ring == nil && s.numbers == nil && s.aliases.keys == nil, true)
+	s.End(running, false)
+	_, err := s.Find(l, tx, running)
+	fixture.Equal(t, err, refusal.ErrNotPrimary)
+	fixture.Equal(t, l.submit(t, s, 1, 1), true, "a repeat in the later view")
 }
 
 func TestAliasesAreReadOnceForEachUpdate(t *testing.T) {
