@@ -35,7 +35,8 @@ func (l *testLedger) submit(t *testing.T, s *Store, key, routes byte) (repeats b
 	tx := l.Store.Begin()
 	defer tx.Release()
 	r := &Request{
-		Key: Digest{key, routes}, Aliases: Aliases{{key, 1}}, Routes: uint64(routes), View: l.View(),
+		Key: Digest{key, routes}, Aliases: Aliases{{key, 1}}, Routes: uint64(routes),
+		View: l.View(),
 	}
 	if fixture.Must(s.Find(l, tx, r))(t) != nil {
 		return true
