@@ -82,6 +82,7 @@ func submitForProof(t *testing.T, p *proof.Proof, sent []byte,
 	change(&a)
 	fetches := []mockAttempt{
 		{Status: 404, Code: "TransactionPendingOrUnknown", Replies: true},
+		{Status: 404, Code: "TransactionInvalid", Replies: true}, // until a recovery is open
 		{Body: string(p.Receipt), Replies: true},
 	}
 	c := mockClient(t, func(r *http.Request) (next mockAttempt) {

@@ -101,7 +101,7 @@ func (s *callState) afterAnswer(a *Answer) step {
 		}
 		s.inDoubt = false
 		return stepRefuse
-	case s.persists && isPassingStatus(a.Status), s.fetchesReceipt && isReceiptPending(a):
+	case s.persists && isPassingStatus(a.Status), s.fetchesReceipt && lacksReceipt(e):
 		return stepRetry
 	case wrote != "":
 		s.inDoubt = s.inDoubt && wrote != "yes" // no other attempt can write under a used key
@@ -159,6 +159,12 @@ func firstStatus(a *Answer) int {
 func isPassingStatus(status int) bool {
 	return status >= http.StatusInternalServerError || status == http.StatusRequestTimeout ||
 		status == http.StatusTooManyRequests
+}
+
+// lacksReceipt reports whether a node may later have the receipt of a transaction that is known to
+// be committed. It may lag, and it calls the transaction invalid until a recovered service is open.
+func lacksReceipt(e *ServiceError) bool {
+	return e.Code == "TransactionPendingOrUnknown" || e.Code == "TransactionInvalid"
 }
 
 func isRedirect(a *Answer) bool {

@@ -130,7 +130,9 @@ def test_a_receipt_that_does_not_fit_the_headers_is_fetched(
     proven = Proven()
     answer = proven.response(x_concordat_receipt=None, x_concordat_receipt_at="/elsewhere")
     lagging = {"status": 404, "code": "TransactionPendingOrUnknown", "replies": True}
-    node = serve(answer, lagging, {"bytes": proven.receipt, "replies": True}, answer, LOST)
+    recovering = {"status": 404, "code": "TransactionInvalid", "replies": True}
+    found = {"bytes": proven.receipt, "replies": True}
+    node = serve(answer, lagging, recovering, found, answer, LOST)
     client = connect(node)
     assert refused(client, proven.request).proof == proven.file
     assert node.seen[0].headers["x-concordat-header-limit"] == "4096"

@@ -45,8 +45,12 @@ const isOlderNode = (answer: Result) =>
 /** An iterator also retries these refusals. */
 export const mayPass = ({ status }: Result) => status === 408 || status === 429 || status >= 500;
 
-/** A node may lag behind the one that committed. */
-export const lacksReceipt = (answer: Result) => isError(answer, 404, "TransactionPendingOrUnknown");
+/**
+ * A node may lag behind the one that committed, and it calls a committed transaction invalid until
+ * a recovered service is open.
+ */
+export const lacksReceipt = (answer: Result) =>
+  isError(answer, 404, "TransactionPendingOrUnknown") || isError(answer, 404, "TransactionInvalid");
 
 export function readRules(
   headers: Record<string, string>,

@@ -100,8 +100,9 @@ test("a receipt that does not fit the headers is fetched", async (t) => {
   const warn = t.mock.method(console, "warn", () => {});
   const first = proven({ "x-concordat-receipt": "", "x-concordat-receipt-at": "/elsewhere" });
   const lagging = replying(refusal(404, "TransactionPendingOrUnknown"));
+  const recovering = replying(refusal(404, "TransactionInvalid"));
   const found = replying((response) => response.end(receipt));
-  assert.equal(await proofAfter(t, [first, lagging, found]), file);
+  assert.equal(await proofAfter(t, [first, lagging, recovering, found]), file);
   assert.equal(await proofAfter(t, [first, replying(reply(403))]), undefined);
   assert.equal(warn.mock.callCount(), 1);
 });

@@ -138,7 +138,8 @@ class Call:
                 return 0
             case 404, "FrontendNotOpen":
                 return self._retry()
-            case 404, "TransactionPendingOrUnknown" if self.is_for_receipt:
+            # A node calls a committed transaction invalid until a recovered service is open.
+            case 404, "TransactionPendingOrUnknown" | "TransactionInvalid" if self.is_for_receipt:
                 return self._retry()
             case 409, "OutcomeUnknown" if self.writes:
                 self._in_doubt = True
