@@ -37,6 +37,16 @@ var releasedFiles = []struct {
 	{"0.4.0", "moves.js", 4852, "1abd060a0fbc2bfb75fd89aca2b57ed8c16326cc0e95fe14a4fc73dfb263c828"},
 	{"0.4.0", "organisations.js", 12087, "0338134787340f2cbffe8c1c3f934fe0f16c09987e91e4a6c2d64b5af7825627"},
 	{"0.4.0", "upgrade.js", 3280, "df4eda2223f87c74952c41b7b88ee05e9fc831c05684f013c457aa5de34c7a20"},
+	{"0.5.0", "accounts.js", 7130, "37f2f038d880436fda3f986370314e3401ad421b45a9bf14b00433d6f0f402ec"},
+	{"0.5.0", "authorities.js", 1876, "f277018b7b6748a50ac67832d4322d3af1955467068618243e27ee7daec08170"},
+	{"0.5.0", "disclosures.js", 3193, "cd63a230003328bad9207b5aff78502db6b17ee52f51b2c7627210dc476980ea"},
+	{"0.5.0", "erasure.js", 3036, "04c74100b3a8e14a1a9872bc32fa3cd7a1968398de2fc940401f1a41a8c62da1"},
+	{"0.5.0", "followers.js", 982, "e8c4b2a5e115e22f0bc13dd5c1024fafad6012d4fd24bcb7596eaec5248c83a9"},
+	{"0.5.0", "former.js", 13717, "b755163d0fc19b251ab1ae3334f027631b881788bb285345e3e1fe74e5b66ff5"},
+	{"0.5.0", "organisations.js", 16505, "075bb6f9b2b0be82df4947e60d0485e600b738441f672d491026493cc93a188e"},
+	{"0.5.0", "recovery.js", 3643, "d9ee41e51b145e95747aa95c358aa6fd75442e40961cc79ec4e711657b145f76"},
+	{"0.5.0", "rotation.js", 8152, "b06572d6fcb2c9ee513e8adb35341dc8e243ecedc7bcf4ccdb4698a258329e98"},
+	{"0.5.0", "upgrade.js", 3631, "34c685fa7251ba808c87b393c4ff72ddc0e8dd8f7b78560faa9ce628420ccf6e"},
 }
 
 // headBytes is how much of its first line a file keeps in all releases. It is found by that.

@@ -13,7 +13,7 @@ import (
 
 var releases = []struct{ version, commit string }{
 	{"0.1.0", revision.First}, {"0.2.0", revision.Second}, {"0.3.0", revision.Third},
-	{"0.4.0", revision.Fourth},
+	{"0.4.0", revision.Fourth}, {"0.5.0", revision.Fifth},
 }
 
 func git(t *testing.T, args ...string) string {

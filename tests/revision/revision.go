@@ -17,6 +17,7 @@ const (
 	Second = "109eb085420d"
 	Third  = "859a509f98da"
 	Fourth = "41070105cb77"
+	Fifth  = "2cb6ce22ab5b"
 )
 
 // buildScript builds the package $2 as the file $1, with the engine for JavaScript that the

@@ -98,7 +98,7 @@ func TestCopiesOfTheKeyring(t *testing.T) {
 	s.reportWithOfflineKey(bob)
 	bucket.mustRun(t, "run", cert, from...)
 	firstFile := fixture.File(t, folder, "keyring", first.String())
-	s.runLastRelease(folder, from)
+	s.runFourthRelease(folder, from)
 	s.awaitOnly(folder, first)
 
 	// Alice has declared a copy, and Carol's node stops with its file.
@@ -158,8 +158,8 @@ func (s keyringService) reportWithOfflineKey(o *orgs.Org) {
 		Exits(0).Prints("reported 1 file of the keyring")
 }
 
-// runLastRelease has 0.4.0 continue and verify a backup with a keyring.
-func (s keyringService) runLastRelease(folder string, from []string) {
+// runFourthRelease has 0.4.0 continue and verify a backup with a keyring.
+func (s keyringService) runFourthRelease(folder string, from []string) {
 	released := fixture.Must(revision.Build(fixture.Root(s), revision.Fourth, "./node/cmd/concordat"))(s)
 	for _, args := range [][]string{append([]string{"run"}, from...), {"verify"}} {
 		args = append(args, folder, "--service-cert", s.orgs[0].Path("node/service_cert.pem"))

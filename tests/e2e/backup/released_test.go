@@ -13,7 +13,7 @@ import (
 )
 
 // 0.4.0 verifies and continues a backup with a tail, and reads all of it once it is restored.
-func TestTheLastReleaseReadsABackup(t *testing.T) {
+func TestTheFourthReleaseReadsABackup(t *testing.T) {
 	released := fixture.Must(revision.Build(fixture.Root(t), revision.Fourth, "./node/cmd/concordat"))(t)
 	dir := fixture.Dir(t, "ccf-services", "trio_log")
 	cert := filepath.Join(dir, "common", "service_cert.pem")

@@ -37,7 +37,8 @@ func TestAnUnreachableNodeIsNotTrusted(t *testing.T) {
 
 // Nodes before 0.4.0 do not know the request to dial back.
 func TestANodeOfAnEarlierReleaseIsReached(t *testing.T) {
-	for _, release := range []string{revision.First, revision.Third, revision.Fourth} {
+	releases := []string{revision.First, revision.Third, revision.Fourth, revision.Fifth}
+	for _, release := range releases {
 		t.Run(release, func(t *testing.T) {
 			released := fixture.Must(revision.Build(fixture.Root(t), release, "./node/cmd/concordat"))(t)
 			// The service has no app: the usual one needs features that the first release lacks.

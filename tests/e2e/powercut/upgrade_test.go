@@ -19,6 +19,7 @@ import (
 // two and three new nodes. Alice never votes, since the others are a majority.
 func TestPowerCutsDuringAnUpgrade(t *testing.T) {
 	t.Parallel()
+	t.Run("0.5.0", func(t *testing.T) { upgradeWithPowerCuts(t, revision.Fifth) })
 	t.Run("0.4.0", func(t *testing.T) { upgradeWithPowerCuts(t, revision.Fourth) })
 	t.Run("0.3.0", func(t *testing.T) { upgradeWithPowerCuts(t, revision.Third) })
 }
@@ -76,8 +77,8 @@ func upgradeWithPowerCuts(t *testing.T, release string) {
 	fixture.Equal(t, strings.Count(history, `"kind":"approved_opening"`), len(list))
 }
 
-// After the last restart, one node and then all go back to the previous release. A feature that
-// this lacks waits for the nodes, ends the trial, and then keeps the old program from its seat.
+// After the last restart, one node and then all go back to 0.4.0. A feature that this release
+// lacks waits for the nodes, ends the trial, and then keeps the old program from its seat.
 func TestTheWayBackFromAnUpgrade(t *testing.T) {
 	t.Parallel()
 	c, released := foundWithRelease(t, revision.Fourth)

@@ -99,7 +99,7 @@ func TestBackupsWriteTheirOwnSnapshots(t *testing.T) {
 
 // A backup of 0.4.0 fetches what a new primary makes. A new backup writes what such a primary makes
 // by its count, without a request in the ledger.
-func TestSnapshotsBesideTheLastRelease(t *testing.T) {
+func TestSnapshotsBesideTheFourthRelease(t *testing.T) {
 	released := fixture.Must(revision.Build(fixture.Root(t), revision.Fourth, "./node/cmd/concordat"))(t)
 	const count = 500
 	j := &joinTest{first: map[string]ledger.TxID{}, last: map[string]string{}}

@@ -19,9 +19,13 @@ func (c *consortium) install(release string) {
 	}
 }
 
-// foundWithFourth leaves NodeProgram empty, so that the members run `concordat up`.
-func (c *consortium) foundWithFourth() {
-	c.install(revision.Fourth)
+func (c *consortium) foundWithFifth() { c.foundWithUp(revision.Fifth) }
+
+func (c *consortium) foundWithFourth() { c.foundWithUp(revision.Fourth) }
+
+// foundWithUp leaves NodeProgram empty, so that the members run `concordat up` of a release.
+func (c *consortium) foundWithUp(release string) {
+	c.install(release)
 	for _, o := range c.members {
 		o.NodeProgram = ""
 	}

@@ -42,7 +42,7 @@ func (c *consortium) upgradeAgain() {
 	c.restartAll(c.nextProgram)
 	c.endTrial()
 	c.checkConstitution()
-	if *founder != "today" {
+	if *founder == "0.4.0" {
 		c.adoptFeatures()
 	}
 }
