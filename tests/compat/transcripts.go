@@ -58,7 +58,7 @@ func replayTranscripts(work string) (groupCounts, []responseDiff, error) {
 	var diffs []responseDiff
 	for _, d := range result.Differences {
 		d.Differences = slices.DeleteFunc(d.Differences, fieldMismatch.isIgnored)
-		if len(d.Differences) == 0 {
+		if len(d.Differences) == 0 || isLateReadiness(d.ID, d.Differences) {
 			group, _, _ := strings.Cut(d.ID, ".")
 			got[group] = got[group].withMatch()
 			continue
@@ -87,6 +87,16 @@ func (m fieldMismatch) isIgnored() bool {
 	return strings.HasSuffix(m.Where, "/"+table.AddedMember) || table.IsAddedHeader(m.Where) ||
 		isOmittedContentLength(m.Where, m.Expected, m.Got) ||
 		isAnnouncedClose(m.Where, m.Expected, m.Got)
+}
+
+// isLateReadiness reports the one answer that depends on the replay's speed. The replay kills the
+// primary, sleeps for 16 seconds, and asks whether the last node is ready. CCF always is. With the
+// recorded timeouts, this node may rightly stop being ready as soon as half a second later.
+func isLateReadiness(id string, mismatches []fieldMismatch) bool {
+	return id == "18-no-primary.get/node/ready/app" &&
+		slices.ContainsFunc(mismatches, func(m fieldMismatch) bool {
+			return m.Where == "status" && fmt.Sprint(m.Got) == "503"
+		})
 }
 
 // ignoreMismatchExit accepts the exit code for "some responses differ".
