@@ -8,6 +8,7 @@ import (
 	"os/exec"
 
 	"concordat/node/tools/nodeproc"
+	"concordat/tests/fixture/watchdog"
 )
 
 // keeper is a shell that makes something which would outlast this process, and removes it when its
@@ -33,7 +34,7 @@ func startKeeper(create, remove string, args ...string) (*keeper, error) {
 	script := fmt.Sprintf(keeperScript, create, remove)
 	k := &keeper{cmd: exec.Command("sh", append([]string{"-c", script, "keeper"}, args...)...)}
 	nodeproc.SetOwnGroup(k.cmd)
-	k.cmd.Stderr = &k.errors
+	k.cmd.Env, k.cmd.Stderr = watchdog.CleanerEnviron(), &k.errors
 	output, err := k.cmd.StdoutPipe()
 	if err != nil {
 		return nil, err
