@@ -24,6 +24,7 @@ func TestEachFirmwareIsNamedWithWhomItTrusts(t *testing.T) {
 	}{
 		{Machine{Manifest: snp}, files, ""},
 		{Machine{Manifest: snp}, "-cpu max,tsc=off", ""},
+		{Machine{Manifest: tdx, CPUs: 2}, "-accel tcg,thread=single", trust},
 		{Machine{Manifest: snp}, "addr=0x810c00,file=/i/digests", ""},
 		{Machine{Manifest: snp, Confidential: true}, "-kernel /i/vmlinuz", ""},
 		{Machine{Manifest: snp, Confidential: true, Firmware: "/f"}, "-bios /i/OVMF.fd", "has no effect"},

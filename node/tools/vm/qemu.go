@@ -100,6 +100,10 @@ func (m *Machine) processorArgs() []string {
 		// Here Linux can calibrate the TSC only against the PIT. If the host preempts QEMU
 		// meanwhile, the machine's clock runs many times too fast.
 		return []string{"-accel", "tcg", "-machine", "q35", "-cpu", "max,tsc=off"}
+	case !m.Confidential && m.CPUs > 1:
+		// If each processor has a thread, one may run a stale translation of code that Linux has
+		// patched on another, and the kernel panics at an int3.
+		return []string{"-accel", "tcg,thread=single", "-machine", "q35", "-cpu", "max"}
 	case !m.Confidential:
 		return []string{"-accel", "tcg", "-machine", "q35", "-cpu", "max"}
 	case tdx:
