@@ -10,32 +10,41 @@ SIZE       ?= small
 # The JavaScript engine: rewritten, masked or plain. Only the command line sets it, since shells
 # often have a variable of this name.
 export ENGINE = rewritten
+# Tests refuse nodes with another engine (tests/fixture/engine).
+export TEST_ENGINE = $(ENGINE)
+ENGINE_FLAGS = GO=$(GO) js-apps/runtime/engineflags
 FLOOD      ?= 15s
 # Folders of the stage e2e that run at once. Much of their time is waiting.
 E2E_JOBS   ?= 3
 STATICCHECK := .cache/staticcheck/staticcheck
 SKIPPED    := .cache/skipped
-# lint vets everything. go test would do a part of that again, for all dependencies. The compiler
-# collects less garbage, which saves about a tenth of its time; the tests keep Go's default.
-GOTEST     := $(GO) test -vet=off -toolexec 'env GOGC=400'
+GOTEST     := GO=$(GO) tests/run/gotest
+# This leaves out the tests with the build tag integration, which need tools, root or much time.
+UNTAGGED   := $(GOTEST) -tags= -timeout 30m
+# Compiler and linker take less time if they collect garbage only when they have grown large.
+GOBUILD    := GOGC=off GOMEMLIMIT=2GiB $(GO) build -trimpath
 export CGO_ENABLED ?= 0
 # Without paths in it a build is the same in every clone, and found in the cache there. The
 # flags of the environment come last, so -trimpath=false turns that off.
 override GOFLAGS := $(strip -trimpath $(filter-out -trimpath,$(GOFLAGS)))
 export GOFLAGS
 
-# The stages of make test. They need no linter, race detector or C compiler. The end-to-end tests
-# mostly wait, so they run beside the others: after compile, or both would compile the same.
-QUICK      := needs-quick compile --beside e2e-quick unit-quick --wait
+# The stages of make test. They need only Go. The end-to-end tests mostly wait, so they run beside
+# the others: after program, or both would compile the same.
+QUICK      := program --beside e2e-quick unit-quick --wait
 
-# The stages that CI always runs after those. lint takes the cores while tests wait.
-CHECKS     := needs-cgo --background lint unit-long race-quick --wait
+# The stages of make test-checks. lint takes the cores while tests wait.
+CHECKS     := needs-checks --background lint unit-long manuals race-quick --wait
+
+# CI runs these stages for every commit, after those two targets. robustness mostly waits, so the
+# earlier releases that the other two need are built beside it.
+GATE       := needs --background releases robustness --wait e2e slow
 
 # The other stages of make test-all. The first of them mostly wait for processes. Beside them run
 # those that only compute, and have no time limits. Those that need all cores run alone. The rest
 # need about one core each, and run in two lanes: after build, so that neither lane changes bin or
 # the explorer's engine under the other.
-WAITING    := years sites e2e slow robustness planted
+WAITING    := years sites planted
 COMPUTING  := mutations-virtual spin lint-modules lint-scripts onnx-bits vuln fuzz-quick onnx-cases \
               machine-firmware
 ALONE      := race-rest mutations-timed floods engine hours
@@ -50,7 +59,7 @@ in_turn    = $(call rotate,$(TURN) / 3,$(1))
 GROUP_1    = --background "$(call in_turn,$(COMPUTING))" $(call in_turn,$(WAITING))
 GROUP_2    = $(call in_turn,$(ALONE))
 GROUP_3    = --beside "$(call in_turn,$(LANE_1))" $(call in_turn,$(LANE_2))
-REST       = needs build $(foreach n,$(call rotate,$(TURN),1 2 3),$(GROUP_$(n)) --wait)
+REST       = build $(foreach n,$(call rotate,$(TURN),1 2 3),$(GROUP_$(n)) --wait)
 
 # One test of these compiles for six systems, builds firmware, installs packages, or boots machines
 # in emulation. They have only their own time limits, and not the five minutes after which
@@ -80,39 +89,45 @@ need-staticcheck: need-go
 needs: need-go
 	@bash tests/run/needs
 
-needs-quick: need-go
-	@bash tests/run/needs quick
+needs-checks: need-go
+	@bash tests/run/needs checks
 
-needs-cgo: need-go
-	@bash tests/run/needs cgo
+program: need-go
+	@echo "Building $(BIN) with the $(ENGINE) JavaScript engine. The first build takes some minutes."
+	@engine=$$($(ENGINE_FLAGS)) && $(GOBUILD) $$engine -o $(dir $(BIN)) ./node/cmd/concordat
 
 build: need-go ## build bin/concordat, with the explorer's engine for web pages, and bin/concordat-node; ENGINE=plain keeps the plain, unconfined JavaScript engine
-	@GO=$(GO) node/tools/explorer/build
-	@engine=$$(GO=$(GO) js-apps/runtime/engineflags) && $(GO) build -trimpath $$engine -o $(dir $(BIN)) ./node/cmd/concordat && \
-	  $(GO) build -trimpath $$engine -tags nodeonly -o $(dir $(BIN)) ./node/cmd/concordat-node
+	@echo "Building the explorer's engine for web pages."
+	@GO=$(GO) GOGC=400 node/tools/explorer/build
+	@$(MAKE) --no-print-directory program
+	@echo "Building $(dir $(BIN))concordat-node."
+	@engine=$$($(ENGINE_FLAGS)) && $(GOBUILD) $$engine -tags nodeonly -o $(dir $(BIN)) ./node/cmd/concordat-node
 
-dev: build ## run a one-node consortium with the banking app on it, until interrupted
+dev: program ## build bin/concordat, and run a one-node consortium with the banking app on it, until interrupted
 	@$(BIN) dev $(DEV_ARGS)
 
-test: recorded ## unit tests and quick end-to-end tests, for every change
+test: recorded ## the core's unit tests, the README, the tutorial and a failover, for every change (needs only Go)
 	@bash tests/run/stages $(QUICK)
 	@$(COUNT_SKIPPED)
 
-test-checks: ## lint, unit-long and race-quick, which CI always runs after make test (needs a C compiler)
+test-checks: recorded ## the other unit tests, the manuals, the linters and the race detector (needs git, curl, jq, openssl, sqlite3 and a C compiler)
 	@bash tests/run/stages $(CHECKS)
 
+test-gate: recorded ## e2e, slow and robustness, which CI always runs after make test and make test-checks (needs root)
+	@bash tests/run/stages $(GATE)
+
 test-rest: recorded ## all stages but those of make test
-	@bash tests/run/stages $(CHECKS) $(REST)
+	@bash tests/run/stages $(CHECKS) $(GATE) $(REST)
 	@$(COUNT_SKIPPED)
 
-test-all: recorded ## all stages: everything that must pass before a change lands
-	@bash tests/run/stages $(QUICK) $(CHECKS) $(REST)
+test-all: recorded ## all stages: everything that must pass before a release
+	@bash tests/run/stages $(QUICK) $(CHECKS) $(GATE) $(REST)
 	@$(COUNT_SKIPPED)
 
 test-some: recorded ## the stages in STAGES="a b" and those that they follow, arranged as in make test-all
-	@bash tests/run/stages --only "$(STAGES)" $(QUICK) $(CHECKS) $(REST)
+	@bash tests/run/stages --only "$(STAGES)" $(QUICK) $(CHECKS) $(GATE) $(REST)
 
-# The stages after test-checks, as far as they are expected to end by DEADLINE, in Unix time.
+# The stages after test-gate, as far as they are expected to end by DEADLINE, in Unix time.
 test-until: recorded
 	@bash tests/run/stages --deadline "$(DEADLINE)" $(REST)
 
@@ -126,29 +141,29 @@ COUNT_SKIPPED = n=$$(ls $(SKIPPED) 2>/dev/null | wc -l); [ $$n = 0 ] || echo "sk
 recorded:
 	@[ ! -d ../shared/fixtures ] || rm -rf $(SKIPPED)
 
-skipped: needs-quick ## the tests that make test skipped for want of recordings, now that they are there
+skipped: need-go ## the tests that make test skipped for want of recordings, now that they are there
 	@GO=$(GO) bash tests/run/skipped
 
-unit: need-go ## go test ./...: unit, simulation, transcript and end-to-end tests
-	@bash tests/run/ccf-python >/dev/null
-	$(GOTEST) -timeout 30m ./...
+unit: need-go ## go test ./... with the engine that ships: all tests without the build tag integration
+	$(UNTAGGED) ./...
 
-SLOW_TESTS = $$(bash tests/run/slow-tests pattern)
+unit-quick: need-go ## the tests of the core of each top-level folder, and vectors
+	@$(UNTAGGED) $$(bash tests/run/test-packages unit-quick)
 
-compile: need-go
-	@$(GO) build -toolexec 'env GOGC=400' ./node/tools/cli
+unit-long: need-go ## the other tests beside the code, the rules of the code, bad disks, the simulators, and nodes that die
+	@$(UNTAGGED) -p 3 $$(bash tests/run/test-packages unit-long)
 
-unit-quick: need-go ## the tests beside the code, and vectors
-	@$(GOTEST) -timeout 30m -skip "$(SLOW_TESTS)" $$(bash tests/run/test-packages unit-quick)
+e2e-quick: need-go ## the README and the tutorial line by line, and a failover
+	@$(UNTAGGED) -parallel 4 $$(bash tests/run/test-packages e2e-quick)
 
-unit-long: need-go ## the rules of the code, bad disks, the simulators, and tools over whole ledgers
-	@$(GOTEST) -timeout 30m -skip "$(SLOW_TESTS)" $$(bash tests/run/test-packages unit-long)
+manuals: needs-checks ## the other pages of the manual, line by line
+	@GO=$(GO) bash tests/run/tagged-tests $$(bash tests/run/test-packages e2e-quick)
 
-e2e-quick: need-go ## README and manuals line by line, nodes that die and are replaced
-	@$(GOTEST) -timeout 30m -skip "$(SLOW_TESTS)" $$(bash tests/run/test-packages e2e-quick)
+slow: needs ## what the tag integration adds to unit-quick and unit-long: earlier releases, other targets, further tools, sweeps of limits
+	@GO=$(GO) bash tests/run/tagged-tests $$(bash tests/run/test-packages unit-long) $$(bash tests/run/test-packages unit-quick)
 
-slow: needs ## the tests that those two leave out: earlier releases, other targets, further tools, sweeps of limits
-	@$(GOTEST) -timeout 30m -run "$(SLOW_TESTS)" $$(bash tests/run/slow-tests folders)
+releases: need-go ## the programs of earlier releases build, for the tests that run them
+	@$(GOTEST) -count=1 -timeout 1h ./tests/revision
 
 e2e: need-go ## the other end-to-end tests, and those of the tests' own tools
 	@bash tests/run/ccf-python >/dev/null
@@ -166,12 +181,17 @@ sites: need-go ## each byte crosses each slow link once: large writes, a backup 
 # tagged are the packages that have files for a build tag.
 tagged = $(sort $(addprefix ./,$(dir $(shell git grep -lE '^//go:build .*\b$(1)\b' -- '*.go'))))
 
+# The linters need compiled packages, and in this workspace they take those of the tests.
+LINT_WORK = .cache/staticcheck/go.work
+WITH_ENGINE = GOWORK="$(CURDIR)/$(LINT_WORK)"
+
 lint: need-staticcheck ## gofmt, go vet (with the tags nodeonly and ego too, which needs a C compiler), staticcheck; import rules are a test in tests/lint
 	@bad=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$bad" ] || { echo "gofmt these: $$bad" >&2; exit 1; }
-	$(GO) vet ./...
-	CGO_ENABLED=1 $(GO) vet -tags ego $(call tagged,ego)
-	$(GO) vet -tags nodeonly $(call tagged,nodeonly)
-	$(STATICCHECK) ./...
+	@GO=$(GO) bash tests/run/workspace >$(LINT_WORK)
+	$(WITH_ENGINE) $(GO) vet -tags integration ./...
+	$(WITH_ENGINE) CGO_ENABLED=1 $(GO) vet -tags ego $(call tagged,ego)
+	$(WITH_ENGINE) $(GO) vet -tags nodeonly $(call tagged,nodeonly)
+	$(WITH_ENGINE) $(STATICCHECK) -tags integration ./...
 
 lint-modules: need-staticcheck ## go vet and staticcheck in the folders that are modules of their own
 	@bash tests/run/lint-modules $(STATICCHECK)
@@ -181,17 +201,17 @@ lint-scripts: needs ## linters and type checkers for Python, shell and JavaScrip
 
 race: race-quick race-rest race-service ## all that runs under the race detector (needs a C compiler)
 
-race-quick: needs-cgo
+race-quick: needs-checks
 	@bash tests/run/race quick
 
-race-rest: needs-cgo
+race-rest: needs-checks
 	@bash tests/run/race rest
 
-race-service: needs-cgo
+race-service: needs-checks
 	@bash tests/run/race service
 
 flip: need-go ## change every byte of a recorded ledger and every bit of evidence, one at a time; each must be noticed (slow)
-	FLIP=all $(GO) test -timeout 3h -run 'Flipped|LastSignature' ./ledger/audit ./node/attest/snp ./node/attest/azure
+	FLIP=all $(GOTEST) -timeout 3h -run 'Flipped|LastSignature' ./ledger/audit ./node/attest/snp ./node/attest/azure
 
 mutations: mutations-virtual mutations-timed ## bugs put in on purpose: simulators, model and tests must catch every fourth, and with SOAK=1 each
 
@@ -206,10 +226,10 @@ spin: needs ## the model checker Spin searches all states of a model of recovery
 	$(GOTEST) ./tests/spin -count=1 -timeout 30m
 
 robustness: need-go ## services of 3 and 5 real processes, killed, stopped, cut off, sick and without disks, under load (needs root): LINKS=100mbit,80ms runs them over slow links
-	$(GOTEST) ./tests/robustness -processes -count=1 -timeout 1h $(ROBUSTNESS_ARGS)
+	$(GOTEST) ./tests/robustness -skip FindsPlantedBugs -count=1 -timeout 1h $(ROBUSTNESS_ARGS)
 
 planted: need-go ## bugs put into real nodes on purpose: a history must show one, and with SOAK=1 each
-	$(GOTEST) ./tests/robustness -planted -run TestHarnessFindsPlantedBugs -count=1 -timeout 40m
+	$(GOTEST) ./tests/robustness -run TestHarnessFindsPlantedBugs -count=1 -timeout 40m
 
 storms: need-go ## a rekey every second for a minute, a thousand proposals voted on at once: three real nodes
 	$(GOTEST) ./tests/e2e/storms -whole -count=1 -v -timeout 40m $(STORMS_ARGS)
@@ -228,7 +248,7 @@ soak: storms powercuts damage ## what is run now and then, hours: 5000 simulatio
 	$(GOTEST) ./tests/e2e/jobs -run Flood -jobs 1000000 -count=1 -v -timeout 1h
 	bash tests/run/machine -long -run UnderAHostsFirmware
 	$(GOTEST) ./tests/sim -run TestSeeds -long -count=1 -v -timeout 5h
-	$(GOTEST) ./tests/robustness -processes -run 'TestDeaths$$' -deaths 30m -count=1 -v -timeout 1h $(ROBUSTNESS_ARGS)
+	$(GOTEST) ./tests/robustness -run 'TestDeaths$$' -deaths 30m -count=1 -v -timeout 1h $(ROBUSTNESS_ARGS)
 	$(GOTEST) ./tests/e2e/moves -long -count=1 -v
 	now=$$(date +%s); $(MAKE) hours DURATION=2h SEED=$$now RECORDS=.cache/hours/$$now
 	$(MAKE) years FOUNDER=0.5.0
@@ -267,8 +287,9 @@ machine-image: need-go ## the image for SEV-SNP, TDX and Azure in dist/machine, 
 firmware: ## build the image's firmware from its source, and compare it with the pinned digests
 	@node/deploy/machine-image firmware
 
-floods: need-go ## a node with 2 GiB lives through large writes, full heaps and unread answers: FLOOD=10m for the long form
+floods: need-go ## a node with 2 GiB lives through large writes, full heaps and unread answers, also with the engine and the budget of an enclave: FLOOD=10m for the long form
 	$(GOTEST) ./tests/e2e/floods -flood $(FLOOD) -count=1 -v -timeout 2h
+	TEST_ENGINE=masked $(GOTEST) ./tests/e2e/floods -run Floods -enclave small -flood $(FLOOD) -count=1 -v -timeout 2h
 
 fuzz: need-go ## every fuzz target for FUZZTIME (default 10s) each
 	@bash tests/run/fuzz $(FUZZTIME)
@@ -278,7 +299,7 @@ fuzz-quick: need-go
 	@bash tests/run/fuzz 100x ./ledger/merkle
 
 # The nodes of the benchmarks have the engine for JavaScript that build gives them.
-BENCH = flags=$$(GO=$(GO) js-apps/runtime/engineflags) && $(GO) run $$flags ./tests/bench
+BENCH = flags=$$($(ENGINE_FLAGS)) && $(GO) run $$flags ./tests/bench
 
 SECTIONS = all
 
@@ -378,7 +399,7 @@ openapi: need-go ## the public openapi-spec-validator judges the OpenAPI documen
 	@bash tests/run/openapi
 
 compat: needs build ## replay answers recorded from a running CCF; fails when a number falls
-	@$(GO) run ./tests/compat $(COMPAT_ARGS)
+	@engine=$$($(ENGINE_FLAGS)) && $(GO) run $$engine ./tests/compat $(COMPAT_ARGS)
 
 image: need-go ## the container image for amd64 and arm64, as an OCI layout in dist/image
 	@node/deploy/images amd64 arm64

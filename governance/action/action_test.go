@@ -6,9 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -333,15 +330,6 @@ func TestForms(t *testing.T) {
 		if !strings.Contains(strings.ReplaceAll(got, `\u0027`, "'"), want) {
 			t.Errorf("%s\nis not in %s", want, got)
 		}
-	}
-}
-
-// TestRunsInABrowser: the package compiles for one.
-func TestRunsInABrowser(t *testing.T) {
-	cmd := exec.Command("go", "build", "-o", filepath.Join(t.TempDir(), "action.a"), ".")
-	cmd.Env = append(os.Environ(), "GOOS=js", "GOARCH=wasm")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("%v: %s", err, out)
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 
 // Title and reason change nothing for CCF's constitution, or for those of any release.
 func TestConstitutionsIgnoreANote(t *testing.T) {
-	fixture.SkipIfShort(t, "needs git's history")
 	store, theirs := recorded(t, "solo_js")
 	texts := map[string]string{"CCF": theirs, "today": constitution.Default()}
 	for _, release := range []string{revision.First, revision.Second} {

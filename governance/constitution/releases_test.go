@@ -17,7 +17,6 @@ var releases = []struct{ version, commit string }{
 }
 
 func git(t *testing.T, args ...string) string {
-	fixture.SkipIfShort(t, "needs git's history")
 	return string(fixture.Must(exec.Command("git", args...).Output())(t, args))
 }
 

@@ -98,7 +98,6 @@ func TestActionsAreListed(t *testing.T) {
 
 // An upgrade cannot replace an edited file, so each later action needs a file that it can append.
 func TestEachActionReachesAnEditedConstitution(t *testing.T) {
-	fixture.SkipIfShort(t, "needs git's history")
 	show := exec.Command("git", "show", revision.First+":./js/actions.js")
 	edited := "/* edited */ " + string(fixture.Must(show.Output())(t)) +
 		constitution.Virtual().Text + constitution.Roles().Text

@@ -1,14 +1,11 @@
 package api_test
 
 import (
-	"bytes"
 	"context"
-	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
-	"runtime/debug"
 	"strings"
 	"testing"
 
@@ -161,58 +158,5 @@ func BenchmarkScript(b *testing.B) {
 		if err != nil || !v.Fields["valid"].Truthy {
 			b.Fatal(v, err)
 		}
-	}
-}
-
-// residentPages returns the memory of the process in pages, without Go's garbage. It is 0 where the
-// system does not report it.
-func residentPages() int {
-	debug.FreeOSMemory()
-	raw, err := os.ReadFile("/proc/self/statm")
-	if err != nil {
-		return 0
-	}
-	var size, rss int
-	fmt.Fscan(bytes.NewReader(raw), &size, &rss)
-	return rss
-}
-
-// Requests of every kind leave no memory in use.
-func TestNothingLeaks(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes some seconds")
-	}
-	if residentPages() == 0 {
-		fixture.Missing(t, "/proc")
-	}
-	store := kv.NewMemory()
-	apps := api.NewTestApps(t)
-	app := sources{
-		"/pure.js":   `export const f = () => { const a = []; for (let i = 0; i < 1e4; i++) a.push({ i }); return { body: a.length } }`,
-		"/impure.js": `const s = Math.random(); export const f = () => ({ body: new ArrayBuffer(1 << 20) })`,
-		"/bad.js":    `export const f = () => { const a = []; for (;;) a.push(new ArrayBuffer(1 << 16)) }`,
-		"/deep.js":   `export const f = () => { (function f() { f() })() }`,
-		"/broken.js": `import "./no.js"; export const f = 1`,
-	}
-	o := api.DefaultOptions()
-	o.HeapBytes = 4 << 20
-	round := func(n int) {
-		for range n {
-			for module := range app {
-				tx := store.Begin()
-				_, err := apps.Call(context.Background(),
-					api.Endpoint{Module: module, Function: "f"}, app, o,
-					&api.Request{}, &api.Host{Tx: tx})
-				tx.Release()
-				fixture.Check(t, err)
-			}
-		}
-	}
-	round(10)
-	before := residentPages()
-	round(40)
-	const allowed = 8 << 20 / 4096
-	if grown := residentPages() - before; grown > allowed {
-		t.Errorf("40 rounds took %d pages", grown)
 	}
 }

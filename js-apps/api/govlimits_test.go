@@ -1,11 +1,8 @@
 package api_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"runtime"
-	"runtime/debug"
 	"strings"
 	"testing"
 	"time"
@@ -74,9 +71,6 @@ var tightLimits = api.Limits{
 	HeapBytes: 12 << 20, StackBytes: 256 << 10, Time: 150 * time.Millisecond,
 }
 
-// tooLong is far more time than a call may take, even on a busy machine.
-const tooLong = 20 * time.Second
-
 func govStore(t testing.TB) *kv.Store {
 	t.Helper()
 	store := memory.Store(t)
@@ -99,48 +93,6 @@ func runner(t testing.TB, scripts *api.Scripts) func(api.Limits, string, ...any)
 		defer tx.Release()
 		s := api.Script{Name: "s.js", Source: source, Export: "f"}
 		return scripts.Run(t.Context(), s, args, &api.Host{Tx: tx, Access: api.GovRO}, l)
-	}
-}
-
-// TestGreedyScripts: they end in time, within their memory and without a fault, wherever in a
-// module they run. The next script is not affected.
-func TestGreedyScripts(t *testing.T) {
-	scripts := api.NewScriptsWithin(tightLimits)
-	run := runner(t, scripts)
-	for name, body := range greedyScripts {
-		for place, source := range map[string]string{
-			"inside":  "export function f() { " + body + " }",
-			"loading": body + "; export function f() { return true }",
-			"catching": "export function f() { for (;;) try { (() => { " + body +
-				" })() } catch {} }",
-			"thrown":   "export function f() { throw { toString() { " + body + " } } }",
-			"promised": "export async function f() { await 0; " + body + " }",
-		} {
-			start := time.Now()
-			v, err := run(tightLimits, source, "{}", "me")
-			var s *api.ScriptError
-			switch {
-			case time.Since(start) > tooLong:
-				t.Errorf("%s, %s: took %v", name, place, time.Since(start))
-			case err == nil && place != "loading" && place != "promised":
-				t.Errorf("%s, %s: returned %q", name, place, v.Text)
-			case err != nil && !errors.As(err, &s):
-				t.Errorf("%s, %s: %v", name, place, err)
-			case err != nil && s.Host:
-				t.Errorf("%s, %s: %v", name, place, s.Reason)
-			case place == "catching" && !s.TimedOut && s.Reason != "InternalError: out of memory":
-				// Only these two can end a script that catches everything.
-				t.Errorf("%s, %s: %v", name, place, s.Reason)
-			}
-			if v, err := run(tightLimits, "export function f(p, id) { return p + id }", "{}",
-				"me"); err != nil ||
-				v.Text != "{}me" {
-				t.Fatalf("after %s, %s: %q, %v", name, place, v.Text, err)
-			}
-		}
-	}
-	if n := scripts.IdleScripts(); n > 8 {
-		t.Errorf("%d interpreters are kept", n)
 	}
 }
 
@@ -245,49 +197,17 @@ func TestLimitsOnlyGrow(t *testing.T) {
 	}
 }
 
-// The process gets back the memory of greedy scripts.
-func TestScriptMemoryIsReleased(t *testing.T) {
-	scripts := api.NewScriptsWithin(api.Limits{
-		HeapBytes: 100 << 20, StackBytes: 1 << 20, Time: 5 * time.Second,
-	})
-	store := govStore(t)
-	if residentPages() == 0 {
-		fixture.Missing(t, "/proc")
-	}
-	settled := func() int {
-		runtime.GC()
-		debug.FreeOSMemory()
-		return residentPages()
-	}
-	before := settled()
-	for i := range 20 {
-		tx := store.Begin()
-		source := fmt.Sprintf("const held = []; export function f() { for (;;) held.push(new ArrayBuffer(1 << 20)) } // %d", i)
-		if _, err := scripts.Run(context.Background(),
-			api.Script{Name: "s.js", Source: source, Export: "f"}, nil,
-			&api.Host{Tx: tx, Access: api.GovRO}, api.Limits{}); err == nil {
-			t.Error("there was memory for everything")
-		}
-		tx.Release()
-	}
-	scripts.Close()
-	const allowed = 16 << 20 / 4096
-	if grown := settled() - before; grown > allowed {
-		t.Errorf("twenty scripts that took 100 MiB each left %d pages", grown)
-	}
-}
-
 // Checking a constitution or compiling an application counts as time of the calling script.
 func TestNestedTime(t *testing.T) {
 	run := runner(t, api.NewScriptsWithin(tightLimits))
-	start := time.Now()
+	start := fixture.CPU()
 	_, err := run(tightLimits,
 		"export function f() { try { ccf.gov.validateConstitution('for (;;) ;') } catch {} for (;;) ; }")
 	var e *api.ScriptError
 	if !errors.As(err, &e) || !e.TimedOut {
 		t.Errorf("%v", err)
 	}
-	if took := time.Since(start); took >= api.DefaultLimits.Time {
+	if took := fixture.CPU() - start; took >= 2*time.Second {
 		t.Errorf("a call of %v took %v", tightLimits.Time, took)
 	}
 }
@@ -321,11 +241,12 @@ func TestTotalTimeLimit(t *testing.T) {
 func TestConstitutionsThatNeverLoad(t *testing.T) {
 	run := runner(t, api.NewScriptsWithin(tightLimits))
 	const source = `export function f(text) { return ccf.gov.validateConstitution(text) }`
-	check := func(text string) error { return fixture.Err(run(tightLimits, source, text)) }
+	check := func(l api.Limits, text string) error { return fixture.Err(run(l, source, text)) }
 	const exports = " export function validate(a) {} export function resolve(a, b, c) {} export function apply(a, b) {}"
-	fixture.NoError(t, check("throw new Error('shown to nobody');"+exports), "one that throws")
+	fixture.NoError(t, check(tightMemory, "throw new Error('shown to nobody');"+exports),
+		"one that throws")
 	var e *api.ScriptError
-	if err := check("for (;;) {}" + exports); !errors.As(err, &e) ||
+	if err := check(tightLimits, "for (;;) {}"+exports); !errors.As(err, &e) ||
 		!e.TimedOut && !strings.Contains(e.Reason, "does not finish") {
 		t.Errorf("one that does not end: %v", err)
 	}

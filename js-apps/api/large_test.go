@@ -5,6 +5,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"concordat/js-apps/api"
 	"concordat/js-apps/runtime/image"
@@ -14,6 +15,9 @@ import (
 // Turns on the watching of writes, as in nodes. The tests of package runtime copy all memory, as in
 // enclaves.
 func TestMain(m *testing.M) {
+	// A script's time is real time, and a busy machine can use it up. So only a script that
+	// is meant to run out of time gets a short limit.
+	api.DefaultLimits.Time = time.Minute
 	if err := image.WatchWrites(); err != nil {
 		fmt.Println("everything is copied:", err)
 	}

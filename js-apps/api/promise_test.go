@@ -56,7 +56,7 @@ type awaitRig struct {
 
 func newAwaitRig(t *testing.T) *awaitRig {
 	r := &awaitRig{t: t, apps: api.NewApps(), store: kv.NewMemory(), opts: api.DefaultOptions()}
-	r.opts.HeapBytes, r.opts.Time = 8<<20, 150*time.Millisecond
+	r.opts.HeapBytes = 8 << 20
 	t.Cleanup(r.apps.Close)
 	return r
 }
@@ -70,10 +70,10 @@ func (r *awaitRig) call(function string, await bool) (answer, wrote string) {
 	if r.reuse != "" {
 		e.ReuseKey = &r.reuse
 	}
-	start := time.Now()
+	start := fixture.CPU()
 	out := fixture.Must(r.apps.Call(context.Background(), e, awaitApp, r.opts,
 		&api.Request{Body: []byte("hi")}, &api.Host{Tx: tx}))(r.t)
-	if d := time.Since(start); d > 10*time.Second {
+	if d := fixture.CPU() - start; d > 10*time.Second {
 		r.t.Errorf("%s took %v", function, d)
 	}
 	tx.Map("t").ForEach(func(k, _ []byte) bool { wrote += string(k) + " "; return true })
@@ -114,12 +114,11 @@ func TestAwaitedPromises(t *testing.T) {
 		{"thenable", "200 plain"},
 		{"leftover", "200 0"},
 	} {
-		r.opts.Time = 5 * time.Second // a busy machine must not turn a result into a timeout
 		if c.want == tookLong {
 			r.opts.Time = 150 * time.Millisecond
 		}
 		got, wrote := r.call(c.function, true)
-		r.opts.Time = 5 * time.Second
+		r.opts.Time = api.DefaultLimits.Time
 		fixture.Equal(t, got, c.want, c.function)
 		fixture.Equal(t, wrote, map[string]string{"writes": "after before "}[c.function],
 			c.function, "wrote")
@@ -134,7 +133,6 @@ func TestAwaitedPromises(t *testing.T) {
 // has no memory for the job that would settle it.
 func TestAChainOfPromisesEnds(t *testing.T) {
 	r := newAwaitRig(t)
-	r.opts.Time = time.Minute
 	for more := range uint64(8) {
 		r.opts.HeapBytes = 4<<20 + 1000*more
 		if got, _ := r.call("chain", true); got != thrown+"InternalError: out of memory" {
@@ -160,6 +158,7 @@ func TestPromisesAreNotAwaitedUnlessDeclared(t *testing.T) {
 	if got, wrote := r.call("writes", false); got != "200" || wrote != "before " {
 		t.Errorf("writes: %q, wrote %q", got, wrote)
 	}
+	r.opts.Time = 150 * time.Millisecond
 	if got, _ := r.call("loopsAtOnce", false); !strings.HasPrefix(got, "Operation took too long") {
 		t.Errorf("an async function that loops at once: %q", got)
 	}

@@ -215,7 +215,7 @@ func TestLocalTimeIsUTC(t *testing.T) {
 	if runtime.Form() != runtime.PlainForm {
 		fixture.Equal(t, ignoresZone, true, "a confined engine knows no zone")
 	} else if ignoresZone {
-		fixture.Missing(t, "time zones by TZ")
+		t.Fatal("the plain engine ignores TZ here, so this test would show nothing")
 	}
 	for _, who := range []string{"governance", "application", "policy"} {
 		got := probe(who, zone)

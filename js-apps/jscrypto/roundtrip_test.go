@@ -104,11 +104,11 @@ func TestMalformedRSAKeysFailFast(t *testing.T) {
 		},
 		"JWK": func() bool { return JWKToPEM(RSAPrivate, []byte(jwk)) != "" },
 	} {
-		start := time.Now()
+		start := fixture.CPU()
 		if made() {
 			t.Errorf("%s: accepted", name)
 		}
-		if took := time.Since(start); took > time.Second {
+		if took := fixture.CPU() - start; took > time.Second {
 			t.Errorf("%s: took %s", name, took)
 		}
 	}

@@ -62,13 +62,13 @@ func TestHostileScripts(t *testing.T) {
 	for name, source := range hostile {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			start := time.Now()
+			start := fixture.CPU()
 			got := run(t, tight, source)
 			if strings.HasPrefix(got, "error") && got != "error "+ErrOverdue.Error() &&
 				got != "error "+ErrOutOfHeap.Error() {
 				t.Errorf("%s", got)
 			}
-			if d := time.Since(start); d > 20*time.Second {
+			if d := fixture.CPU() - start; d > 20*time.Second {
 				t.Errorf("took %v", d)
 			}
 		})
@@ -100,15 +100,15 @@ func TestEndlessBuiltins(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			i := newTestIsolate(t)
-			runIn(t, i, unhurried, operands)
-			start := time.Now()
+			runIn(t, i, generous, operands)
+			start := fixture.CPU()
 			if got := runIn(t, i, tight, source); got != "error "+ErrOverdue.Error() ||
 				!i.IsDead() || !i.TimedOut() {
 				t.Errorf("%s, dead %v, timed out %v", got, i.IsDead(), i.TimedOut())
 			}
 			revoked := i.watchdog.memoryState.Load() == memoryRevoked
 			fixture.Equal(t, revoked, Form() == PlainForm, "the memory was revoked")
-			if d := time.Since(start); d > 20*time.Second {
+			if d := fixture.CPU() - start; d > 20*time.Second {
 				t.Errorf("took %v", d)
 			}
 		})
@@ -126,7 +126,7 @@ func TestUncatchable(t *testing.T) {
 	if !i.TimedOut() {
 		t.Error("the time-out is not reported")
 	}
-	fixture.Equal(t, runIn(t, i, tight, "n"), "0", "handlers ran after the time-out: n =")
+	fixture.Equal(t, runIn(t, i, generous, "n"), "0", "handlers ran after the time-out: n =")
 	if i.TimedOut() {
 		t.Error("the time-out sticks")
 	}
@@ -287,15 +287,15 @@ func TestSharedBuffersGrowWithinTheHeap(t *testing.T) {
 	const grow = "const b = new SharedArrayBuffer(8, { maxByteLength: %d }); b.grow(b.maxByteLength);" +
 		"const bytes = new Uint8Array(b), clean = bytes.every((x) => x == 0); bytes.fill(65); clean"
 	i := newTestIsolate(t)
-	fixture.Equal(t, runIn(t, i, unhurried, fmt.Sprintf(grow, 1<<20)), "true")
+	fixture.Equal(t, runIn(t, i, generous, fmt.Sprintf(grow, 1<<20)), "true")
 	fixture.Equal(t, i.HeapBytes() > 1<<20, true, "the heap has", i.HeapBytes())
-	fixture.Equal(t, run(t, unhurried, fmt.Sprintf(grow, 1<<30)), "throws InternalError: out of memory")
-	fixture.Equal(t, run(t, unhurried, "for (let k = 0; k < 300; k++) new SharedArrayBuffer(1 << 20); 1"), "1")
+	fixture.Equal(t, run(t, generous, fmt.Sprintf(grow, 1<<30)), "throws InternalError: out of memory")
+	fixture.Equal(t, run(t, generous, "for (let k = 0; k < 300; k++) new SharedArrayBuffer(1 << 20); 1"), "1")
 }
 
 // The compiler numbers the blocks of a function in 16 bits, and would confuse them beyond that.
 func TestTooManyScopes(t *testing.T) {
 	const source = "eval('(function () {' + '{;}'.repeat(%d) + '{ let a = 1; { let b = 2; return (() => a + b)() } } })()')"
-	fixture.Equal(t, run(t, unhurried, fmt.Sprintf(source, 40_000)), "3")
-	fixture.Equal(t, run(t, unhurried, fmt.Sprintf(source, 65_533)), "error out of memory")
+	fixture.Equal(t, run(t, generous, fmt.Sprintf(source, 40_000)), "3")
+	fixture.Equal(t, run(t, generous, fmt.Sprintf(source, 65_533)), "error out of memory")
 }

@@ -20,11 +20,11 @@ func TestARegionCountsTwiceWhileItMoves(t *testing.T) {
 	fixture.Check(t, i.SaveBaseline())
 	idle := i.Footprint()
 	i.SetMeter(func(bytes int64) bool { return bytes <= want })
-	fixture.Equal(t, runIn(t, i, unhurried, script), "2")
+	fixture.Equal(t, runIn(t, i, generous, script), "2")
 	i.Reset()
 	fixture.Equal(t, i.Footprint(), idle)
 	i.SetMeter(func(bytes int64) bool { return bytes < want })
-	fixture.Equal(t, runIn(t, i, unhurried, script), "error "+ErrOverBudget.Error())
+	fixture.Equal(t, runIn(t, i, generous, script), "error "+ErrOverBudget.Error())
 }
 
 // The limit of the heap comes before that of a region, also if growing blocks leave gaps.
@@ -34,7 +34,7 @@ func TestAFullHeapFitsItsRegion(t *testing.T) {
 		"for (let n = 1e6, a; ; n *= 1.2) a = new ArrayBuffer(n)",
 	} {
 		i := newTestIsolate(t)
-		fixture.Contains(t, runIn(t, i, unhurried, script), "out of memory")
+		fixture.Contains(t, runIn(t, i, generous, script), "out of memory")
 		fixture.Equal(t, i.Usage().OutOfHeap && !i.Usage().Aborted, true, script, i.Usage())
 		i.Close()
 	}

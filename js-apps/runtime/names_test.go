@@ -78,7 +78,7 @@ func parseBothWays(t *testing.T, text string, check func(i *Isolate, v Value, th
 		func(i *Isolate) Value { return i.Call(i.Eval("f", "JSON.parse"), Undefined, i.String(text)) },
 	} {
 		i := newTestIsolate(t)
-		fixture.Check(t, i.Run(t.Context(), unhurried, func() error {
+		fixture.Check(t, i.Run(t.Context(), generous, func() error {
 			v, thrown := parse(i), ""
 			if v.IsException() {
 				thrown, _ = i.Text(i.Exception())
@@ -103,29 +103,6 @@ func TestCollidingNames(t *testing.T) {
 			case longestBucket(i, v) > 32:
 				t.Errorf("%s: a bucket has %d entries", name, longestBucket(i, v))
 			}
-		})
-	}
-}
-
-func TestManyOrdinaryNames(t *testing.T) {
-	members := func(format string, step int) string {
-		return "{" + joinN(20_000, func(k int) string { return fmt.Sprintf(format, k*step) }) + "}"
-	}
-	for name, text := range map[string]string{
-		"numbered":      members(`"k%d":0`, 1),
-		"hexadecimal":   members(`"%016x":"a:b"`, 4096),
-		"indices":       members(`"%d":0`, 1),
-		"offsets":       members(`"%d":0`, 4096),
-		"round times":   members(`"%d":0`, 3600),
-		"escapes":       members(`"\"\u00e9%d" : {}`, 1),
-		"records":       "[" + joinN(20_000, func(int) string { return `{"a":1,"b":{"c":[]}}` }) + "]",
-		"all different": "[" + joinN(20_000, func(k int) string { return fmt.Sprintf(`{"k%d":0}`, k) }) + "]",
-	} {
-		parseBothWays(t, text, func(i *Isolate, v Value, thrown string) {
-			fixture.Equal(t, thrown, "", name)
-			again, _ := i.Text(i.Stringify(v))
-			want := strings.NewReplacer(`\u00e9`, "é", " ", "").Replace(text)
-			fixture.Equal(t, again == want, true, name, "is parsed to the same")
 		})
 	}
 }

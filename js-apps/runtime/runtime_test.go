@@ -2,13 +2,15 @@ package runtime
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
 	"concordat/tests/fixture"
 )
 
-var generous = Limits{HeapBytes: 100 << 20, StackBytes: 1 << 20, Time: 5 * time.Second}
+// generous is for scripts that must reach no limit, also on a busy machine.
+var generous = Limits{HeapBytes: 100 << 20, StackBytes: 1 << 20, Time: time.Minute}
 
 // run evaluates a script in a new isolate and returns String(result), or "throws X" for an
 // exception.
@@ -76,9 +78,13 @@ func TestLimits(t *testing.T) {
 		{"/(a+)+$/.test('a'.repeat(40)+'b')", "throws InternalError: interrupted"},
 		{"let b = new Uint8Array(2**20); for(;;) b.reverse()", "throws InternalError: interrupted"},
 	} {
-		start := time.Now()
-		fixture.Equal(t, run(t, tight, c.source), c.want, c.source)
-		if d := time.Since(start); d > 3*time.Second {
+		start := fixture.CPU()
+		limits := tight
+		if !strings.HasSuffix(c.want, "interrupted") {
+			limits.Time = generous.Time
+		}
+		fixture.Equal(t, run(t, limits, c.source), c.want, c.source)
+		if d := fixture.CPU() - start; d > 3*time.Second {
 			t.Errorf("%s took %v", c.source, d)
 		}
 	}

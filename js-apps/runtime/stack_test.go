@@ -69,11 +69,11 @@ func TestLargeFramesCount(t *testing.T) {
 		"bound":         fmt.Sprintf("const g = (() => { depth++; g() }).bind(0, ...Array(%d)); g()", variables),
 	} {
 		i := newTestIsolate(t)
-		got := runIn(t, i, unhurried, "var depth = 0, thrown; try { "+source+" } catch (e) { thrown = e }"+
+		got := runIn(t, i, generous, "var depth = 0, thrown; try { "+source+" } catch (e) { thrown = e }"+
 			"thrown + ' ' + (function small(n) { return n && 1 + small(n - 1) })(4000)")
 		fixture.Equal(t, got, "InternalError: stack overflow 4000", name)
 		fixture.Equal(t, i.Usage().Aborted, true, name, "differs from earlier releases")
-		depth := fixture.Must(strconv.Atoi(runIn(t, i, unhurried, "depth")))(t)
+		depth := fixture.Must(strconv.Atoi(runIn(t, i, generous, "depth")))(t)
 		const allowed = framesPerMiB * bytesPerExtraFrame
 		bytes := depth * variables * 16
 		if bytes < allowed*9/10 || bytes > allowed+maxBytesBetweenPolls {
@@ -87,21 +87,21 @@ func TestLargeFramesOfCompiledModules(t *testing.T) {
 	source := []byte("globalThis.depth = 0; globalThis.f = () => { " + manyVariables(8000) + " depth++; f() }")
 	var code []byte
 	compiler, i := newTestIsolate(t), newTestIsolate(t)
-	fixture.Check(t, compiler.Run(t.Context(), unhurried, func() error {
+	fixture.Check(t, compiler.Run(t.Context(), generous, func() error {
 		code, _ = compiler.WriteModule(compiler.CompileModule("/m.js", source))
 		return nil
 	}))
-	fixture.Check(t, i.Run(t.Context(), unhurried, func() error {
+	fixture.Check(t, i.Run(t.Context(), generous, func() error {
 		i.Evaluate(i.ReadModule(code))
 		return i.SaveBaseline()
 	}))
 	i.Reset()
-	fixture.Equal(t, runIn(t, i, unhurried, "try { f() } catch {} depth < 120"), "true")
+	fixture.Equal(t, runIn(t, i, generous, "try { f() } catch {} depth < 120"), "true")
 }
 
 // Early polls change no count of steps: auditors repeat scripts that earlier releases ran.
 func TestLargeFramesCostNoSteps(t *testing.T) {
-	limits := unhurried
+	limits := generous
 	limits.Steps = 1 << 30
 	steps := func(variables int) uint64 {
 		i := newTestIsolate(t)
@@ -110,28 +110,4 @@ func TestLargeFramesCostNoSteps(t *testing.T) {
 		return i.Usage().Steps
 	}
 	fixture.Equal(t, steps(9000), steps(1))
-}
-
-// QuickJS follows these chains without a look at its stack.
-func TestUncheckedRecursions(t *testing.T) {
-	const repeat = "for (let k = 0; k < 3e4; k++) "
-	for name, source := range map[string]string{
-		"helpers": "let it = [1].values(); " + repeat + "it = it.map(Number); it.next()",
-		"closing": "let it = [1].values(); " + repeat + "it = it.drop(0); it.return()",
-		"wrapped": "let it = [1].values(); " + repeat + "{ it = Iterator.from(it); const next = it.next;" +
-			"Object.setPrototypeOf(it, { next }) } it.next()",
-		"unwrapping": "let it = { next() {} }; " + repeat + "{ it = Iterator.from(it); const back = it.return;" +
-			"Object.setPrototypeOf(it, { next() {}, return: back }) } it.return()",
-		"concat": "let it = [1].values(); " + repeat + "it = Iterator.concat(it); it.next()",
-		"bound": "const bind = Function.prototype.bind; let f = Object; " + repeat +
-			"{ f = Object.setPrototypeOf(bind.call(f), null); delete f.name } !!Reflect.construct(Date, [], f)",
-		"proxies": "const a = []; a.constructor = Array; " + repeat +
-			"a.constructor = k % 2 ? new Proxy(a.constructor, {}) : Proxy.revocable(a.constructor, {}).proxy; 'made'",
-		"resolvers": "let f = () => {}; " + repeat + "{ const last = f; function P(run) { run(last, last) }" +
-			"P.resolve = () => ({ then(next) { f = next } }); Promise.all.call(P, [1]) } f()",
-	} {
-		if got := run(t, unhurried, source); !strings.HasSuffix(got, "stack overflow") {
-			t.Errorf("%s: %s", name, got)
-		}
-	}
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package runtime
 
 import (
@@ -18,8 +20,6 @@ import (
 //go:embed testdata/builtins.js
 var builtInsScript string
 
-var unhurried = Limits{HeapBytes: 100 << 20, StackBytes: 1 << 20, Time: time.Minute}
-
 // builtInCall is a call that succeeds if no limit is in its way.
 type builtInCall struct {
 	name     string
@@ -32,7 +32,7 @@ func findBuiltInCalls(t *testing.T) (calls []builtInCall) {
 		Name  string
 		Calls [][3]int32
 	}
-	found := run(t, unhurried, builtInsScript+";JSON.stringify(findCalls())")
+	found := run(t, generous, builtInsScript+";JSON.stringify(findCalls())")
 	fixture.Check(t, json.Unmarshal([]byte(found), &functions))
 	var neverSucceed []string
 	for _, f := range functions {
@@ -58,7 +58,7 @@ type sweep struct {
 
 func newSweep(t *testing.T) *sweep {
 	s := &sweep{t: t, i: newTestIsolate(t)}
-	fixture.Check(t, s.i.Run(t.Context(), unhurried, func() error {
+	fixture.Check(t, s.i.Run(t.Context(), generous, func() error {
 		s.prepare = s.i.Eval("builtins.js", builtInsScript+";prepare")
 		lib.XJS_RunGC(s.i.tls, s.i.rt)
 		leaveBlocks(s.i, 0)
@@ -72,7 +72,7 @@ func newSweep(t *testing.T) *sweep {
 func (s *sweep) try(c builtInCall, tighten func() Limits) (failure string) {
 	i := s.i
 	var values []Value
-	fixture.Check(s.t, i.Run(s.t.Context(), unhurried, func() error {
+	fixture.Check(s.t, i.Run(s.t.Context(), generous, func() error {
 		function, receiver, arguments := Int(c.operands[0]), Int(c.operands[1]), Int(c.operands[2])
 		list := i.Call(s.prepare, Undefined, function, receiver, arguments)
 		n, _ := i.GetText(list, "length").EngineInt()
@@ -95,7 +95,7 @@ func (s *sweep) try(c builtInCall, tighten func() Limits) (failure string) {
 	limits := tighten()
 	err := i.Run(s.t.Context(), limits, call)
 	if err == nil && strings.HasSuffix(failure, "out of memory") {
-		err = i.Run(s.t.Context(), unhurried, call) // on what the failure has left
+		err = i.Run(s.t.Context(), generous, call) // on what the failure has left
 		lib.XJS_RunGC(i.tls, i.rt)
 	}
 	if errors.Is(err, ErrCrashed) {
@@ -170,7 +170,7 @@ func sweepStack(t *testing.T, calls []builtInCall) {
 		failure := "not tried"
 		for frames := uint64(1); failure != "" && frames < 200; frames++ {
 			failure = s.try(c, func() Limits {
-				limits := unhurried
+				limits := generous
 				limits.StackBytes = frames<<20/framesPerMiB + 1
 				return limits
 			})

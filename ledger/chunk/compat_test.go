@@ -23,7 +23,7 @@ func recordedServices(t *testing.T) []string {
 		return !strings.Contains(dir, "ccf-services")
 	})
 	if len(dirs) == 0 {
-		fixture.Missing(t, "recorded services")
+		t.Fatal("the recordings have no services")
 	}
 	return dirs
 }

@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"testing"
 	"time"
+	_ "time/tzdata" // the system may have no zones
 
 	"concordat/node/app/testdata/deadline"
 	"concordat/tests/fixture"
@@ -21,9 +22,6 @@ func TestTheHostsZoneDoesNotReachAnApplication(t *testing.T) {
 		fixture.Equal(t, newYear.Format(time.RFC3339), "2027-01-01T00:00:00Z")
 		fixture.Equal(t, time.Now().Format("MST"), "UTC")
 		return
-	}
-	if _, err := time.LoadLocation(zone); err != nil {
-		fixture.Missing(t, "time zone files")
 	}
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
 	cmd.Env = append(os.Environ(), "TZ="+zone, "CONCORDAT_TEST_ZONE=1")

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"testing"
 
+	"concordat/js-apps/runtime"
 	"concordat/node/attest/platform"
 	"concordat/node/config"
 	"concordat/tests/device"
@@ -20,7 +21,7 @@ func TestHardwareRefusesThePlainEngine(t *testing.T) {
 	}
 }
 
-// go test links the plain engine.
+// The stage engine runs this with the plain engine, and unit-long with a confined one.
 func TestANodeChecksItsEngineOnTheDetectedPlatform(t *testing.T) {
 	t.Chdir(t.TempDir())
 	machine := device.New(t, "code")
@@ -28,5 +29,9 @@ func TestANodeChecksItsEngineOnTheDetectedPlatform(t *testing.T) {
 	c.Attestation.EndorsementsFile = fixture.Save(t, "endorsements", machine.File())
 	p := Process{Devices: machine.Devices(), Getenv: func(string) string { return "" }}
 	_, err := p.openPlatform(t.Context(), &c, slog.New(slog.DiscardHandler))
-	fixture.Fails(t, err, errPlainEngine)
+	if runtime.Form() == runtime.PlainForm {
+		fixture.Fails(t, err, errPlainEngine)
+	} else {
+		fixture.NoError(t, err)
+	}
 }

@@ -95,7 +95,7 @@ var errPlainEngine = errors.New("this program has the plain JavaScript engine, i
 	"build it with `make enclave` or `make machine-image`, or add to go build: -trimpath $(go run concordat/js-apps/runtime/rewrite)")
 
 // checkEngine refuses an unconfined engine on hardware. The made-up machines of tests may have it,
-// since go test links no other.
+// since a bare go test links no other.
 func (p *Process) checkEngine(kind platform.Kind, isConfined bool) error {
 	if isMadeUp := p.Devices != nil && p.Kernel != nil; isConfined || isMadeUp ||
 		kind == platform.Virtual {

@@ -23,7 +23,11 @@ type testOutput struct {
 
 // runGoTest runs go test in a folder, which may be a module of its own.
 func runGoTest(dir string, args ...string) *testOutput {
-	cmd := exec.Command("go", append([]string{"test", "-vet=off", "-v"}, args...)...)
+	script, err := filepath.Abs("tests/run/gotest")
+	if err != nil {
+		return &testOutput{err: err}
+	}
+	cmd := exec.Command(script, append([]string{"-v"}, args...)...)
 	cmd.Dir = dir
 	out, err := cmd.CombinedOutput()
 	if err != nil {

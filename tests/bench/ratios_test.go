@@ -1,3 +1,5 @@
+//go:build integration
+
 package main
 
 import (
@@ -21,9 +23,6 @@ func TestMain(m *testing.M) {
 
 // needNodes prepares a test that starts nodes.
 func needNodes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts services")
-	}
 	t.Chdir(fixture.Root(t))
 }
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package clients uses the built-in applications with their official clients, unmodified.
 // tests/run/clients installs those, and runs these tests.
 package clients
@@ -55,6 +57,6 @@ func mustRun(t *testing.T, cmd *exec.Cmd) string {
 func needClients(t *testing.T) {
 	t.Helper()
 	if *tools == "" {
-		t.Skip("make clients runs this")
+		fixture.Missing(t, "the tools of `make clients`")
 	}
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -62,7 +64,10 @@ concordat ledger show ../sandbox_0/ledger --table public:ccf.internal.concordat.
 `
 
 func TestAuditManual(t *testing.T) {
+	t.Parallel()
 	page := manual.Read(t, "AUDIT.md").Between(somethingToAudit, auditInText)
+	page.Text += "<!-- warns: the ledger as a whole does not verify -->\n" + // of the altered copy
+		"<!-- warns: with private tables could not be opened -->\n"
 	expectInOrder(t, runPage(t, fakeCheckout(t), page),
 		"entries 1 altered, 2 to ", "run again: ", "Insecure_Virtual",
 		"virtual: exit code 4", "nodes verifies (1)", "the evidence verifies:", "only the receipt",

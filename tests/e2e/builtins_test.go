@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -11,6 +13,7 @@ import (
 
 // The reader has the program, a folder with one file, and two terminals.
 func TestTransparencyManual(t *testing.T) {
+	t.Parallel()
 	whole := manual.Read(t, "BUILTINS.md")
 	page := whole.Section(t, "## Transparency service")
 	first := page.Section(t, "### Get a receipt for a file").Steps()
@@ -49,6 +52,7 @@ stop dev`)
 }
 
 func TestLedgerManual(t *testing.T) {
+	t.Parallel()
 	page := manual.Read(t, "BUILTINS.md").Section(t, "## Ledger of entries")
 	page.Text += hidden(`
 concordat call '/app/transactions/current?collectionId=rent' --as member0

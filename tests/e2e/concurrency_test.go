@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -5,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"sync"
 	"testing"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"concordat/ledger/receipt"
 	"concordat/node/client"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/soak"
 	"concordat/tests/service"
 )
 
@@ -23,26 +25,15 @@ const (
 	sampledReceipts = 50
 )
 
-// conflictDuration returns how long the clients write. CONFLICT_SECONDS=30 is the long run.
-func conflictDuration(t *testing.T) time.Duration {
-	if text := os.Getenv("CONFLICT_SECONDS"); text != "" {
-		return fixture.Must(time.ParseDuration(text+"s"))(t, "CONFLICT_SECONDS")
-	}
-	return 30 * time.Second
-}
-
 // Lets 64 clients increment shared counters. At the end the values must equal the number of
 // acknowledged increments, each acknowledged transaction must be committed, and sampled receipts
 // must verify.
 func TestConflictingWritersLoseNothing(t *testing.T) {
-	if testing.Short() {
-		t.Skip("writes for 30 s")
-	}
 	s := service.Start(t, service.Options{
 		Nodes: 1, App: "tests/e2e/testdata/counter", ChunkSize: "5MB",
 	})
 	c := s.Client(s.Nodes()[0])
-	acks := incrementConcurrently(t, c, conflictDuration(t))
+	acks := incrementConcurrently(t, c, soak.Choose(8*time.Second, 30*time.Second))
 	checkCounters(t, c, acks)
 	checkCommitted(t, c, acks)
 	checkReceipts(t, c, s.Cert(), acks)

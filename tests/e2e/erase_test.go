@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -30,6 +32,7 @@ echo "tables with keys: $(grep -c keyring_secrets copies.txt || true)."`
 
 // The page runs the sample's own tests too.
 func TestErasureManual(t *testing.T) {
+	t.Parallel()
 	page := manual.Read(t, "ERASE.md")
 	source := string(fixture.File(t, fixture.Root(t), "js-apps/customers/src/customers.js"))
 	for line := range strings.Lines(strings.Join(codeBlocks(page, "js"), "")) {

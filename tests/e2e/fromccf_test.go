@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -45,6 +47,7 @@ ls moved/ledger
 `
 
 func TestFromCCFManual(t *testing.T) {
+	t.Parallel()
 	dir := fakeCheckout(t)
 	copyCCFService(t, dir)
 	expectInOrder(t, runPage(t, dir, manual.Read(t, "FROM_CCF.md").Between(ccfSetUp, ccfInText)),

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -44,6 +46,7 @@ concordat login sandbox --remove
 `
 
 func TestGovernManual(t *testing.T) {
+	t.Parallel()
 	page := manual.Read(t, "GOVERN.md").Replace("https://issuer.example", "https://127.0.0.1:1/tenant")
 	for _, heading := range []string{ // tests/e2e/years runs these
 		"## Renew a user's certificate", "## Replace the certificate authority",

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -87,6 +89,7 @@ func operatorPages(t *testing.T) manual.Page {
 }
 
 func TestOperateManual(t *testing.T) {
+	t.Parallel()
 	list := orgs.New(t, "alice", "bob", "carol", "spare")
 	shell := foundInTerminals(t, list[:3])
 	addresses := []string{
@@ -110,6 +113,7 @@ concordat backup verify follower --service-cert ca_cert.pem`)
 }
 
 func TestConfigureAndRollbackManuals(t *testing.T) {
+	t.Parallel()
 	address := ports.Address(t)
 	shell := shellWithHome(t, t.TempDir(), "CONCORDAT_URL=https://"+address)
 	for _, name := range []string{"CONFIGURE.md", "ROLLBACK.md"} {

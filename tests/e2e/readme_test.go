@@ -14,6 +14,7 @@ func readReadme(t *testing.T) manual.Page {
 
 // The lines with make would build the program and run these tests, so make only plans them.
 func TestReadme(t *testing.T) {
+	t.Parallel()
 	page := readReadme(t).Replace("\nmake ", "\nmake --dry-run -C '"+fixture.Root(t)+"' ")
 	output := runPage(t, fakeCheckout(t), page.Between("", "stop dev"))
 	expectInOrder(t, output, "concordat dev", "tests/run/stages", "proof.json is valid")

@@ -15,6 +15,7 @@ concordat receipt verify forged.json --service-cert service_cert.pem` +
 	"\n```\n\n```text\nthe receipt is not valid\n```\n"
 
 func TestTutorial(t *testing.T) {
+	t.Parallel()
 	page := manual.Read(t, "TUTORIAL.md")
 	// The reader's profiles name the nodes, and the variable would override them.
 	page.Text = "<!-- test: unset CONCORDAT_URL -->\n" + page.Text + forgedReceipt
@@ -23,6 +24,7 @@ func TestTutorial(t *testing.T) {
 
 // Dev reports one dead node of three, and exits after two.
 func TestDevEndsWithoutMajority(t *testing.T) {
+	t.Parallel()
 	dir := fakeCheckout(t)
 	dev := startBackground(t, dir, "bin/concordat dev --nodes 3 --no-app --http-port 0")
 	dev.waitOutput("Stop with Ctrl-C")

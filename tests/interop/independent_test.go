@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package interop shows that other programs can read what is written here. The pages of docs/spec
 // are right, and a program that was written from them alone verifies ledgers and receipts. In
 // interop.py, which `make interop` runs, the public package ccf does the same.

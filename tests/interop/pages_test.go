@@ -1,3 +1,5 @@
+//go:build integration
+
 package interop
 
 import (
@@ -57,7 +59,7 @@ func TestExamples(t *testing.T) {
 			fixture.NoError(t, os.WriteFile(filepath.Join(fixture.Root(t), "docs", "spec", page),
 				[]byte(now), 0o644))
 		default:
-			t.Errorf("%s has examples that are no longer so; go test ./tests/interop -update writes them", page)
+			t.Errorf("%s has examples that are no longer so; tests/run/gotest ./tests/interop -update writes them", page)
 		}
 	}
 	for name := range examples {

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package libraries moves money with each client library, installed outside the checkout, while
 // the app is updated and the nodes die. tests/run/libraries installs the tools,
 // and runs this test.

@@ -11,13 +11,13 @@ import (
 	"go/types"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/engine"
 )
 
 // callGraph says what each function of a program may do, and what is done while each mutex is held.
@@ -90,9 +90,8 @@ func loadCallGraph(t *testing.T, pattern string) *callGraph {
 }
 
 func (g *callGraph) typeCheck(t *testing.T, pattern string) (all []*ast.File) {
-	cmd := exec.Command("go", "list", "-export", "-deps", "-json=ImportPath,Dir,GoFiles,Export",
-		pattern)
-	cmd.Dir = fixture.Root(t)
+	cmd := engine.Go(t, fixture.Root(t), "list", "-export", "-deps",
+		"-json=ImportPath,Dir,GoFiles,Export", pattern)
 	listed := json.NewDecoder(bytes.NewReader(fixture.Must(cmd.Output())(t, "go list")))
 	exported, checked := map[string]string{}, map[string]*types.Package{}
 	foreign := importer.ForCompiler(g.fset, "gc", func(path string) (io.ReadCloser, error) {

@@ -17,7 +17,8 @@ func TestEveryTestPackageHasTheWatchdog(t *testing.T) {
 	const watchdog = module + "tests/fixture/watchdog"
 	seen := false
 	format := "{{.ImportPath}} {{join .Deps ` `}}"
-	for _, line := range outputLines(t, "go", "list", "-test", "-f", format, "./...") {
+	listed := outputLines(t, "go", "list", "-tags=integration", "-test", "-f", format, "./...")
+	for _, line := range listed {
 		packages := strings.Fields(line)
 		tested, isTest := strings.CutSuffix(packages[0], ".test")
 		seen = seen || isTest

@@ -37,6 +37,8 @@ skipped:
 	@echo "ran skipped for" $$(ls .cache/skipped). && [ "$$FAIL" != skipped ]
 test-checks:
 	@echo "ran test-checks." && [ "$$FAIL" != test-checks ]
+test-gate:
+	@echo "ran test-gate." && [ "$$FAIL" != test-gate ]
 test-until:
 	@echo "ran test-until beside:" $$(ls .. | grep -x shared). && [ "$$FAIL" != test-until ]
 `
@@ -55,9 +57,11 @@ const commitSample = "git init -q && git add . && git -c user.name=a " +
 func sampleRepository(t *testing.T, hasRecordings bool, marks ...string) string {
 	files := map[string]string{
 		"Makefile": sampleTargets, "bin/go": sampleGo, "tests/run/times.txt": "skipped 2:00\n",
+		"js-apps/runtime/engineflags": "",
 	}
 	for _, name := range []string{
-		".ci/run", "tests/run/stages", "tests/run/skipped", "tests/run/schedule",
+		".ci/run", "tests/run/stages", "tests/run/skipped", "tests/run/schedule", "tests/run/gotest",
+		"tests/run/tagged-tests",
 	} {
 		files[name] = string(fixture.File(t, fixture.Root(t), name))
 	}
@@ -87,18 +91,20 @@ func runIn(t *testing.T, dir, command string) (lines []string, err error) {
 
 func TestCIRunsMakeTestWithoutRecordings(t *testing.T) {
 	want := []string{
-		"ran test beside: .", "ran test-checks.", "ran skipped for a.TestA.",
+		"ran test beside: .", "ran skipped for a.TestA.", "ran test-checks.", "ran test-gate.",
 		"ran test-until beside: shared.",
 	}
 	dir := sampleRepository(t, true, "stale.TestB")
 	fixture.SlicesEqual(t, fixture.Must(runIn(t, dir, "bash .ci/run"))(t), want)
-	for _, target := range []string{"test", "test-checks", "skipped", "test-until"} {
+	for _, target := range []string{"test", "test-checks", "skipped", "test-gate", "test-until"} {
 		ran, err := runIn(t, dir, "FAIL="+target+" bash .ci/run")
 		fixture.Fails(t, err, "exit status 1", target)
 		fixture.SlicesEqual(t, ran, want, "after a failure of", target)
 	}
 	fixture.SlicesEqual(t, fixture.Must(runIn(t, sampleRepository(t, false), "bash .ci/run"))(t),
-		[]string{"ran test beside: .", "ran test-checks.", "ran test-until beside: ."})
+		[]string{
+			"ran test beside: .", "ran test-checks.", "ran test-gate.", "ran test-until beside: .",
+		})
 }
 
 func TestSkippedTestsRunWithRecordings(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 
 // sampleClock stands in for date. Only the sample's stages advance it.
 const sampleClock = `#!/bin/sh
-awk '{ sum += $1 } END { print 1000000 + sum }' "$CLOCK"
+awk '{ sum += $1 } END { printf "%d\n", 1000000 + sum }' "$CLOCK"
 `
 
 // timedStages take their reference time, times SLOWNESS. The stage FAIL fails.
@@ -131,6 +131,33 @@ func TestAFailureFailsARunThatOmitsStages(t *testing.T) {
 	fixture.Equal(t, r.ran, "first long")
 }
 
+func TestTheDeadlineStopsAStageThatIsLate(t *testing.T) {
+	for printed, want := range map[string]string{
+		"ok":               "late did not run: the deadline stopped it",
+		"--- FAIL: TestA":  "late FAILED",
+		"FAILED test_a.py": "late FAILED",
+	} {
+		dir := fixture.Tree(t, timedFolder(t), map[string]string{
+			"Makefile":            "late:\n\t@echo '" + printed + "'; sleep 100; echo ran late\n",
+			"tests/run/times.txt": "late 0:01\n",
+		})
+		r := runTimed(t, dir, "bash tests/run/stages --deadline 1000004 late")
+		fixture.Equal(t, r.ran, "")
+		fixture.Equal(t, r.code == 0, printed == "ok", printed)
+		fixture.Contains(t, r.output, want)
+	}
+}
+
+// The stage ends the process group of its runner. If it survived that, it would write to the pipe.
+func TestACancelledRunEndsAStageWithADeadline(t *testing.T) {
+	dir := fixture.Tree(t, timedFolder(t), map[string]string{
+		"Makefile": "short:\n\t@sleep 1; kill -TERM -$$GROUP; sleep 30; echo ran on >&9\n",
+	})
+	r := runTimed(t, dir, "setsid -w bash -c 'GROUP=$$ "+stagesUntil(9, "short")+"' 9>&1")
+	fixture.Equal(t, r.code != 0, true)
+	fixture.Equal(t, r.ran, "")
+}
+
 func TestOnlyTheNamedStagesRunWithThoseThatTheyFollow(t *testing.T) {
 	r := runTimed(t, timedFolder(t),
 		"bash tests/run/stages --only 'user short' first --background 'long cases' --wait short user")
@@ -172,17 +199,19 @@ test:
 	@bash tests/run/stages first
 test-checks:
 	@bash tests/run/stages cases
+test-gate:
+	@bash tests/run/stages user
 test-until:
 	@echo "turn $(TURN)."
 	@bash tests/run/stages --deadline $(DEADLINE) long short
 `
 
-func TestCIAlwaysRunsTheChecksAndTheRestUntilMinute78(t *testing.T) {
+func TestCIAlwaysRunsTheGateAndTheRestUntilMinute78(t *testing.T) {
 	for slowness, want := range map[string]string{
-		"2.16": "first cases long short", // until minute 77.8
-		"2.17": "first cases long",       // short would end at minute 78.1
-		"3":    "first cases short",
-		"9":    "first cases",
+		"2.05": "first cases user long short", // until minute 77.9
+		"2.06": "first cases user long",       // short would end at minute 78.3
+		"3":    "first cases user short",
+		"9":    "first cases user",
 	} {
 		dir := timedFolder(t)
 		fixture.Write(t, filepath.Join(dir, "Makefile"), ciTargets+timedStages)
@@ -221,12 +250,12 @@ func TestEachStageHasAReferenceTime(t *testing.T) {
 }
 
 func TestEachTurnHasAllStagesInAnotherOrder(t *testing.T) {
-	always := slices.Concat(stagesOf(t, "test"), stagesOf(t, "test-checks"))
+	always := slices.Concat(stagesOf(t, "test"), stagesOf(t, "test-checks"), stagesOf(t, "test-gate"))
 	all, orders := slices.Sorted(slices.Values(stagesOf(t, "test-all"))), map[string]bool{}
 	turns := []int{0, 1, 2, 3, 4, 5, 1<<28 - 2}
 	for _, turn := range turns {
 		rest := stagesOf(t, "test-until", fmt.Sprint("TURN=", turn))
-		fixture.SlicesEqual(t, rest[:2], []string{"needs", "build"}, turn)
+		fixture.Equal(t, rest[0], "build", turn)
 		fixture.SlicesEqual(t, slices.Sorted(slices.Values(slices.Concat(always, rest))), all, turn)
 		orders[strings.Join(rest, " ")] = true
 	}

@@ -13,11 +13,6 @@ import (
 	"concordat/tests/fixture"
 )
 
-func TestMain(m *testing.M) {
-	fixture.ExitIfShort("it needs git, bash and make")
-	m.Run()
-}
-
 // maySkip are the files and folders whose skips are right without a flag.
 var maySkip = []string{
 	"tests/fixture/skip.go",
@@ -25,7 +20,7 @@ var maySkip = []string{
 	"js-apps/runtime/image/watch_linux_test.go", // a test of code that older kernels never run
 }
 
-// A test skips itself only because of a flag, also -short. What lacks a tool calls fixture.Missing.
+// A test skips itself only because of a flag. What lacks a tool calls fixture.Missing.
 func TestNoTestSkipsSilently(t *testing.T) {
 	for name, text := range repositoryFiles(t, "*.go") {
 		if !inAny(name, maySkip) && strings.Contains(text, ".Skip") {
@@ -45,12 +40,12 @@ func TestASilentSkipIsFound(t *testing.T) {
 			if !*long || err != nil { t.SkipNow() }
 			t.Skip()
 		}
-		func FuzzX(f *testing.F) { t.Skip() }`), []int{3, 6, 7})
+		func FuzzX(f *testing.F) { t.Skip() }`), []int{3, 4, 6, 7})
 }
 
 var (
 	skipCall      = regexp.MustCompile(`^(t|b|tb)\.Skip(f|Now)?$`)
-	flagCondition = regexp.MustCompile(`^(testing\.Short\(\)|!?\*\w+( [=!<>]+ \S+)?)$`)
+	flagCondition = regexp.MustCompile(`^!?\*\w+( [=!<>]+ \S+)?$`)
 )
 
 // silentSkips returns the lines of skips that no flag guards. A fuzz target may skip an input.

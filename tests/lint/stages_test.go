@@ -3,7 +3,6 @@ package lint
 import (
 	"maps"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -84,31 +83,46 @@ func TestEachStageRunsOnce(t *testing.T) {
 	}
 }
 
-func TestMakeTestNeedsNoLinterAndNoCompilerOfC(t *testing.T) {
-	forbidden := regexp.MustCompile(`STATICCHECK|\) vet|-race|CGO_ENABLED=1|needs cgo`)
+func TestMakeTestNeedsOnlyGo(t *testing.T) {
+	forbidden := regexp.MustCompile(`STATICCHECK|\) vet|-race|CGO_ENABLED=1|run/needs|\bgit `)
 	for name, commands := range reached(t, stagesOf(t, "test")...) {
 		if found := forbidden.FindString(commands); found != "" {
 			t.Errorf("make test runs %s, which has %q", name, found)
 		}
 	}
-	fixture.SlicesEqual(t, stagesOf(t, "test-checks"),
-		[]string{"needs-cgo", "lint", "unit-long", "race-quick"})
 }
 
-// A test that is renamed would return to make test, and go test would not object.
-func TestEachSlowTestExistsOnceInAQuickFolder(t *testing.T) {
-	quick := slices.Concat(outputLines(t, "bash", "tests/run/test-packages", "unit-quick"),
-		outputLines(t, "bash", "tests/run/test-packages", "e2e-quick"))
-	var declared []string
-	for _, dir := range outputLines(t, "bash", "tests/run/slow-tests", "folders") {
-		fixture.Equal(t, slices.Contains(quick, dir), true, dir, "is in a quick stage")
-		declared = append(declared, listTestNames(t, filepath.Join(fixture.Root(t), dir))...)
+func TestTheGateIsFixed(t *testing.T) {
+	for _, turn := range []string{"TURN=0", "TURN=7"} {
+		fixture.SlicesEqual(t, stagesOf(t, "test-checks", turn),
+			[]string{"needs-checks", "lint", "unit-long", "manuals", "race-quick"})
+		fixture.SlicesEqual(t, stagesOf(t, "test-gate", turn),
+			[]string{"needs", "releases", "robustness", "e2e", "slow"})
 	}
-	pattern := outputLines(t, "bash", "tests/run/slow-tests", "pattern")[0]
-	isSlow := regexp.MustCompile(pattern).MatchString
-	declared = slices.DeleteFunc(declared, func(name string) bool { return !isSlow(name) })
-	fixture.SlicesEqual(t, slices.Sorted(slices.Values(declared)),
-		slices.Sorted(strings.SplitSeq(strings.Trim(pattern, "^()$"), "|")))
+}
+
+func TestMakeDevBuildsOneProgramAndSaysSo(t *testing.T) {
+	plan := strings.Join(outputLines(t, "make", "--dry-run", "dev"), "\n")
+	fixture.Contains(t, plan, "Building bin/concordat", "takes some minutes", "engineflags")
+	fixture.Equal(t, regexp.MustCompile(`explorer|concordat-node`).FindString(plan), "")
+}
+
+// A bare go test links the plain engine.
+func TestStagesRunTestsThroughOneScript(t *testing.T) {
+	mayBeBare := []string{
+		"tests/run/gotest",
+		"tests/run/confinement", // it gives each form's flag
+		// These tests run no script in their own process.
+		"tests/run/alerts", "tests/run/oracle", "tests/run/onnx-bits", "node/deploy/check",
+	}
+	bare := regexp.MustCompile(`(?m)^.*(\bgo"?|\(GO\)|go}") test .*`)
+	for name, commands := range reached(t, append(stagesOf(t, "test-all"), "skipped", "soak")...) {
+		for _, line := range bare.FindAllString(commands, -1) {
+			if !slices.Contains(mayBeBare, name) && !strings.Contains(line, "GOARCH=wasm") {
+				t.Errorf("%s does not use tests/run/gotest: %s", name, line)
+			}
+		}
+	}
 }
 
 func TestEveryTestPackageIsInAStage(t *testing.T) {
@@ -140,7 +154,7 @@ func TestEveryTestPackageIsInAStage(t *testing.T) {
 var outsideTheStages = map[string][]string{
 	"they run the stages": {
 		".ci/run", "tests/run/stages", "tests/run/schedule", "test", "test-checks", "test-rest",
-		"test-all", "test-some", "test-until", "recorded",
+		"test-gate", "test-all", "test-some", "test-until", "recorded",
 	},
 	".ci/run runs them, after make test without recordings": {"skipped", "tests/run/skipped"},
 	"stages run the same, in parts or shorter": {

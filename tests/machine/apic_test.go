@@ -1,3 +1,5 @@
+//go:build integration
+
 // apic_test.go gives the firmware a false address of the APIC. On SEV-SNP and TDX the host answers
 // each read of that register.
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // azure_test.go makes Azure's evidence with the commands of a real TPM emulator. The paravisor's
 // report around its key is made under a test's own root.
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // clouds_test.go runs the manual's steps for clouds, and has other programs read the disks. Nothing
 // boots, and no client of a cloud is on the PATH.
 

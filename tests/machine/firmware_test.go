@@ -1,3 +1,5 @@
+//go:build integration
+
 // firmware_test.go tests the firmware's pins, and those of its paths that image run does not take
 // in emulation.
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // registers_test.go boots Azure's image with an emulated TPM, cuts the power of the machine but not
 // of the TPM, and asks that for a quote.
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // tables_test.go starts a machine with tables and programs of the host, which it must ignore.
 
 package machine

@@ -1,3 +1,5 @@
+//go:build integration
+
 // tamper_test.go has the boots that must fail. The one that starts a kernel is in tables_test.go,
 // and for SEV-SNP in the test of `concordat image check`.
 

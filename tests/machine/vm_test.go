@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package machine tests the machine image in emulation. tests/run/machine builds it first.
 //
 // Machines have no network but one port on loopback, and end with the test.
@@ -34,7 +36,7 @@ const vmFlags = "--emulate --isolated --memory 1536MB"
 // vmImage returns the folder of an image, and lets the test run beside others.
 func vmImage(t *testing.T, target image.Target) (string, *image.Manifest) {
 	if *imagesFlag == "" {
-		t.Skip("run by `make machine`")
+		fixture.Missing(t, "the images of `make machine`")
 	}
 	t.Parallel()
 	dir := filepath.Join(*imagesFlag, string(target))

@@ -63,7 +63,6 @@ func (r *recorder) Fatalf(format string, args ...any) {
 }
 
 func TestAWrongPageFails(t *testing.T) {
-	fixture.SkipIfShort(t, "needs bash")
 	for text, want := range map[string]string{
 		"'''sh\nfalse\ntrue\n'''\n":                   "these lines failed",
 		"'''sh\nfalse | cat\n'''\n":                   "these lines failed",

@@ -54,7 +54,6 @@ type Shell struct {
 // NewShell starts a shell in a folder, with more variables in its environment.
 func NewShell(t testing.TB, dir string, env ...string) *Shell {
 	t.Helper()
-	fixture.SkipIfShort(t, "needs bash")
 	s := &Shell{t: t, terminals: t.TempDir(), done: make(chan bool, 1)}
 	cmd := exec.Command("bash")
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), env...)

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package onnx compares the executor with the official cases of ONNX, and with onnxruntime. The
 // scripts beside this file write the cases; tests/run/onnx runs them and then these tests.
 package onnx
@@ -50,7 +52,7 @@ func (a array) tensor(t *testing.T) *tensor.Tensor {
 // forEachCase runs f on the cases of a script, with the path of their files without its ending.
 func forEachCase(t *testing.T, script string, least int, f func(t *testing.T, path string)) {
 	if *folder == "" {
-		t.Skip("run by make onnx")
+		fixture.Missing(t, "the cases of `make onnx`")
 	}
 	files := fixture.Must(filepath.Glob(filepath.Join(*folder, script, "*.onnx")))(t)
 	if len(files) < least {

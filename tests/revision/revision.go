@@ -9,6 +9,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
+	"time"
+
+	"concordat/tests/fixture/watchdog"
 )
 
 // The releases. What works with one of them works with every later version.
@@ -20,12 +24,16 @@ const (
 	Fifth  = "2cb6ce22ab5b"
 )
 
+// lockTimeout bounds the wait for another build of the same revision.
+const lockTimeout = 20 * time.Minute
+
 // buildScript builds the package $2 as the file $1, with the engine for JavaScript that the
 // revision's make build has. Earlier revisions have one rewritten engine for all platforms.
 const buildScript = `flags=
+export GOGC=400
 if [ "${ENGINE:-}" = masked ]; then ENGINE=rewritten; fi
 if [ -e js-apps/runtime/engineflags ]; then flags=$(js-apps/runtime/engineflags); fi
-go build $flags -trimpath -o "$1" "$2"`
+go build $flags -trimpath -ldflags=-w -o "$1" "$2"`
 
 // Build builds a package of a revision, once, and returns the path of the program. root is that of
 // this working copy.
@@ -40,11 +48,13 @@ func Build(root, name, pkg string) (string, error) {
 	commit := strings.TrimSpace(string(out))
 	dir := filepath.Join(root, ".cache", "revisions", commit)
 	program := filepath.Join(dir, filepath.Base(pkg))
+	unlock, err := lockFolder(dir)
+	if err != nil {
+		return "", err
+	}
+	defer unlock()
 	if _, err := os.Stat(program); err == nil {
 		return program, nil
-	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return "", err
 	}
 	source, err := os.MkdirTemp(dir, "source")
 	if err != nil {
@@ -64,4 +74,22 @@ func Build(root, name, pkg string) (string, error) {
 		}
 	}
 	return program, os.Rename(made, program)
+}
+
+// lockFolder makes a folder and locks it, so that tests side by side do not build the same twice.
+func lockFolder(dir string) (unlock func(), err error) {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return nil, err
+	}
+	folder, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	for end := time.Now().Add(lockTimeout); time.Now().Before(end); time.Sleep(time.Second) {
+		if err = syscall.Flock(int(folder.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err == nil {
+			return func() { _ = folder.Close() }, nil
+		}
+		watchdog.Progress() // the compiler that this waits for belongs to another process
+	}
+	return nil, errors.Join(fmt.Errorf("locking %s: %w", dir, err), folder.Close())
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package robustness
 
 import (
@@ -45,7 +47,7 @@ type deathDriver struct {
 // Lets the primary and a backup of a service die under load in each way, and then nodes at random.
 // New nodes take their seats, and no member votes.
 func TestDeaths(t *testing.T) {
-	needProcesses(t)
+	needBinary(t)
 	ctx, cancel := context.WithTimeout(context.Background(), *dying+2*runTimeout)
 	defer cancel()
 	c := startCluster(t, 3, frequentSnapshots)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package robustness
 
 import (
@@ -48,7 +50,7 @@ type smallDiskTest struct {
 // Fills the disks of all nodes under load. No node ends. When there is free space again the service
 // continues by itself, and no committed transaction is lost.
 func TestAllDisksFull(t *testing.T) {
-	needProcesses(t)
+	needBinary(t)
 	if !mayMount(t) {
 		runInNamespaces(t)
 		return
@@ -130,7 +132,7 @@ func mayMount(t *testing.T) bool {
 // runInNamespaces runs this test again in a process that may mount.
 func runInNamespaces(t *testing.T) {
 	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$",
-		"-test.v", "-processes", "-binary="+binary, "-keep="+*keepDir)
+		"-test.v", "-binary="+binary, "-keep="+*keepDir)
 	cmd.Env = append(os.Environ(), inNamespacesEnv+"=1")
 	disk.InNamespaces(cmd)
 	out, err := cmd.CombinedOutput()

@@ -1,3 +1,5 @@
+//go:build integration
+
 package robustness
 
 import (
@@ -31,7 +33,7 @@ const (
 // TestHistories breaks services while clients use them, and checks the responses that the clients
 // got.
 func TestHistories(t *testing.T) {
-	needProcesses(t)
+	needBinary(t)
 	for i := range *histories {
 		seed := *firstSeed + uint64(i)
 		p := choosePlan(i, rand.New(rand.NewPCG(seed, 1)))
@@ -46,7 +48,7 @@ func TestHistories(t *testing.T) {
 
 // The harness finds nothing wrong in a service without faults.
 func TestOneNode(t *testing.T) {
-	needProcesses(t)
+	needBinary(t)
 	runHistory(t, 0, faultPlan{nodes: 1})
 }
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 package robustness
 
 import (
@@ -19,7 +21,7 @@ import (
 // proposal. At the end none of the first nodes is left, and nothing that was reported as committed
 // is lost.
 func TestLeadersKilledInARow(t *testing.T) {
-	needProcesses(t)
+	needBinary(t)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(*rounds+2)*time.Minute)
 	defer cancel()
 	c := startCluster(t, 3)

@@ -1,15 +1,17 @@
+//go:build integration
+
 package robustness
 
 import (
 	"context"
 	"flag"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
 
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/engine"
 	"concordat/tests/fixture/soak"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/robustness/disk"
@@ -18,8 +20,6 @@ import (
 )
 
 var (
-	processes = flag.Bool("processes", false,
-		"run services of real processes and break them; takes minutes")
 	histories = flag.Int("histories", len(plans),
 		"how many histories; those after the planned ones are random")
 	onlyFault = flag.String("fault", "", "the only fault of each history, by its text")
@@ -47,18 +47,10 @@ func TestMain(m *testing.M) {
 	service.Main(m)
 }
 
-func needProcesses(t *testing.T) {
+func needBinary(t *testing.T) {
 	t.Helper()
-	if !*processes {
-		t.Skip("starts many processes and takes minutes: run it with `make robustness`")
-	}
 	if binary == "" { // built once, as it is shipped
-		binary = filepath.Join(service.PackageScoped(t).TempDir(), "concordat")
-		build := exec.Command("go", "build", "-o", binary, "concordat/node/cmd/concordat")
-		build.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := build.CombinedOutput(); err != nil {
-			t.Fatalf("building the binary: %v\n%s", err, out)
-		}
+		binary = engine.Build(service.PackageScoped(t), "./node/cmd/concordat")
 	}
 	binary = fixture.Must(filepath.Abs(binary))(t) // nodes run in folders of their own
 }
@@ -104,6 +96,7 @@ func startCluster(t *testing.T, nodes int, change ...func(*cluster.Options)) *cl
 			t.Error("nothing passed the links")
 		}
 	})
+	service.CheckEngines(t, c)
 	t.Logf("%d nodes are up after %.1f s", nodes, time.Since(started).Seconds())
 	return c
 }

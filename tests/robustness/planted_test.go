@@ -1,7 +1,8 @@
+//go:build integration
+
 package robustness
 
 import (
-	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,11 +11,9 @@ import (
 	"testing"
 
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/engine"
 	"concordat/tests/fixture/soak"
 )
-
-var planted = flag.Bool("planted", false,
-	"plant bugs in the node, one at a time, and require that a history finds each; a minute each")
 
 // bug is a change of the node's source that a history must detect.
 type bug struct {
@@ -45,20 +44,12 @@ var bugs = []bug{
 
 // TestHarnessFindsPlantedBugs shows that histories would detect these bugs.
 func TestHarnessFindsPlantedBugs(t *testing.T) {
-	if !*planted {
-		t.Skip("builds and breaks several services: run it with -planted")
-	}
 	for _, b := range soak.Sample(bugs, len(bugs)) {
 		t.Run(b.name, func(t *testing.T) {
-			node := filepath.Join(t.TempDir(), "concordat")
-			build := exec.Command("go", "build", "-overlay", b.overlay(t), "-o", node,
-				"concordat/node/cmd/concordat")
-			if out, err := build.CombinedOutput(); err != nil {
-				t.Fatalf("building: %v\n%s", err, out)
-			}
+			node := engine.Build(t, "./node/cmd/concordat", "-overlay", b.overlay(t))
 			self := fixture.Must(os.Executable())(t)
 			run := exec.Command(self, b.history...)
-			run.Args = append(run.Args, "-processes", "-binary", node, "-keep", t.TempDir())
+			run.Args = append(run.Args, "-binary", node, "-keep", t.TempDir())
 			out, err := run.CombinedOutput()
 			if err == nil || !regexp.MustCompile(b.noticed).Match(out) {
 				t.Errorf("want %q; %v:\n%s", b.noticed, err, out)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package robustness
 
 import (
@@ -40,7 +42,7 @@ type sickService struct {
 
 // TestSickNodes gives each fault to the primary and to a backup, all in one history.
 func TestSickNodes(t *testing.T) {
-	needProcesses(t)
+	needBinary(t)
 	s, rec := startSickService(t), history.NewRecorder()
 	l := &load.Clients{
 		Cluster: s.Cluster, Recorder: rec, Seed: *firstSeed, Count: clients / 2, Waiting: waiters,

@@ -1,3 +1,5 @@
+//go:build integration
+
 package robustness
 
 import (
@@ -28,7 +30,7 @@ const (
 
 // TestHealthyNodesHoldNoElection: nodes that are only busy are not taken for sick.
 func TestHealthyNodesHoldNoElection(t *testing.T) {
-	needProcesses(t)
+	needBinary(t)
 	c := startCluster(t, 3, func(o *cluster.Options) {
 		o.Bare, o.ChunkSize = true, "50MB"
 		o.ElectionTimeout, o.Adjust = cluster.NodeElectionTimeout, cluster.DefaultMessageTimeout

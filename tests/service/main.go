@@ -20,10 +20,12 @@ import (
 	"testing"
 	"time"
 
+	"concordat/js-apps/runtime/region"
 	"concordat/node/app"
 	"concordat/node/builtins"
 	"concordat/node/tools/cli"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/engine"
 	"concordat/tests/fixture/quickkeys"
 )
 
@@ -32,7 +34,7 @@ const asProductEnv = "BE_THE_PRODUCT"
 
 // Main is the TestMain of a package. In the processes that its tests start, it runs the product, or
 // one of other programs, which must not return if it is the one to run. A process with flags of
-// go test runs tests, but none under -short.
+// go test runs tests.
 func Main(m *testing.M, programs ...func()) {
 	if os.Getenv(asProductEnv) != "" &&
 		!strings.HasPrefix(strings.Join(os.Args[1:], " "), "-test.") {
@@ -42,7 +44,9 @@ func Main(m *testing.M, programs ...func()) {
 		}
 		app.Offer("concordat", builtins.All()...)
 	}
-	fixture.ExitIfShort("it starts services")
+	if err := engine.Check(string(region.LinkedForm())); err != nil {
+		log.Fatal(err)
+	}
 	os.Setenv(asProductEnv, "yes") // for the children
 	removeCounter, err := quickkeys.Share()
 	if err != nil {

@@ -84,6 +84,7 @@ func TryStart(t testing.TB, o Options) (*Service, error) {
 			}
 		}
 	})
+	CheckEngines(t, c)
 	return s, nil
 }
 

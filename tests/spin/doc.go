@@ -5,5 +5,5 @@
 // With -v a test tells each counterexample step by step, also those that it expects.
 //
 //	make spin
-//	go test ./tests/spin -v -settings 'cuts=2; writes=1; oldDisks=1'
+//	tests/run/gotest ./tests/spin -v -settings 'cuts=2; writes=1; oldDisks=1'
 package spin

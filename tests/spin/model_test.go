@@ -1,3 +1,5 @@
+//go:build integration
+
 package spin
 
 import (
@@ -37,7 +39,6 @@ func listSearches() (list []search) {
 }
 
 func TestModel(t *testing.T) {
-	fixture.SkipIfShort(t, "needs Spin and a C compiler")
 	searches := listSearches()
 	var settings []string
 	for _, s := range searches {

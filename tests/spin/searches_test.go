@@ -1,3 +1,5 @@
+//go:build integration
+
 package spin
 
 // All events at once would be too many states, so each search has a few.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package systemd
 
 import (
@@ -115,6 +117,7 @@ func (s *server) boot() {
 	defer console.Close()
 	cmd := exec.Command("./boot", s.group, s.network, "--directory="+s.root, "--machine="+s.name)
 	cmd.Args = append(cmd.Args, s.flags...)
+	cmd.Env = watchdog.CleanerEnviron()
 	cmd.Stdout, cmd.Stderr = console, console
 	s.cutPower = keepRunning(t, cmd)
 	group := s.group

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"concordat/ledger"
@@ -103,7 +104,9 @@ func TestLinearizableReadHolds(t *testing.T) {
 		"after a rollback")
 }
 
-func TestLinearizableReadUnavailable(t *testing.T) {
+func TestLinearizableReadUnavailable(t *testing.T) { synctest.Test(t, testReadUnavailable) }
+
+func testReadUnavailable(t *testing.T) {
 	w := newWorld(t, nil)
 	w.app.install()
 	w.call("POST", "/app/put", "a")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"concordat/js-apps/runtime/region"
 	"concordat/tests/fixture"
 )
 
@@ -211,8 +212,12 @@ func TestVersion(t *testing.T) {
 	}
 	runCLI(t, "--version", "--output", "json").Exits(exitOK).
 		PrintsOnly("{\n  \"version\": \"" + Version + "\"\n}\n")
+	engine := map[region.Form]string{
+		region.Plain: "plain, unconfined", region.Wide: "rewritten, confined (wide)",
+		region.Masked: "rewritten, confined (masked)",
+	}[region.LinkedForm()]
 	got := runCLI(t, "version").Exits(exitOK).Prints("built with go",
-		"JavaScript engine: plain, unconfined", "explorer: ", "built-in apps: none")
+		"JavaScript engine: "+engine, "explorer: ", "built-in apps: none")
 	if !strings.HasPrefix(got.Out, "concordat "+Version+"\n") {
 		t.Errorf("version: %+v", got)
 	}

@@ -12,7 +12,6 @@ import (
 
 // Each message in the first column of docs/TROUBLESHOOTING.md is in a line of the program's code.
 func TestTroubleshootingQuotesTheProgram(t *testing.T) {
-	fixture.SkipIfShort(t, "needs git")
 	root := fixture.Root(t)
 	list := exec.Command("git", "-C", root, "ls-files", "*.go", "governance/*.js", ":!*_test.go",
 		":!tests")

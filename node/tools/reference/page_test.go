@@ -58,7 +58,6 @@ func TestHelpPrintsTheKeys(t *testing.T) {
 }
 
 func TestEveryVariableIsListed(t *testing.T) {
-	fixture.SkipIfShort(t, "needs git")
 	internal := []string{"OE_IS_ENCLAVE", "EDG_EGO_PREMAIN", "EDG_CWD"} // set by EGo's runtime
 	var p page
 	p.writeVariables()

@@ -24,7 +24,6 @@ func TestMain(m *testing.M) {
 
 // options are those of a consortium of three members.
 func options(t *testing.T) sandbox.Options {
-	fixture.SkipIfShort(t, "starts services")
 	var texts []string
 	for _, file := range append(constitution.Files(), constitution.Virtual()) {
 		texts = append(texts, file.Text)

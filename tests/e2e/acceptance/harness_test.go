@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package acceptance runs `concordat image check` on simulated servers, sound and faulty ones. The
 // nodes and all other commands are real.
 package acceptance

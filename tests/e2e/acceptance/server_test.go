@@ -1,3 +1,5 @@
+//go:build integration
+
 // server_test.go is the program that the check runs: concordat, with a simulated server in the
 // place of QEMU, and with the roots of its processors.
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package accounts tests that users outlive their certificates, and the events that they get.
 package accounts
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package apps checks the checklist of CCF's JavaScript interface, number by number, on a live
 // service of two nodes, and what hostile applications can do to it. The nodes are processes of
 // their own with real TLS, and applications are deployed by vote.

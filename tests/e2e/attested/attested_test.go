@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package attested runs services whose nodes are in simulated SEV-SNP and TDX machines (package
 // device). It tests which nodes may join, and how members change the code of a running service. The
 // processes are this test's own executable, and only that accepts such machines.

@@ -1,3 +1,5 @@
+//go:build integration
+
 // azure_test.go runs services in clouds: on Azure's virtual machines, and where only firmware is
 // measured.
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // host_test.go tests what the host of a measured node can do with its arguments and configuration.
 
 package attested

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package backup runs `concordat backup` as an operator does: beside a running service, into a
 // folder and into a bucket of a real S3-compatible server, and back from there after a disaster.
 package backup

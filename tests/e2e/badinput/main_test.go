@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package badinput sends bad input to a node and to the offline tools: real processes, real files,
 // real TLS. Whatever comes in, the response is clear, nothing is written, and nothing crashes.
 package badinput

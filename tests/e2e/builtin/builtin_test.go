@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package builtin tests how members switch built-in applications on and off.
 package builtin
 

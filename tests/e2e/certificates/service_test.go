@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package certificates tests the certificates of a service of three real nodes: they are renewed by
 // vote, expire and are replaced, while clients keep their sessions.
 package certificates

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package cli has transcripts of the command line. Each script in testdata is a terminal session,
 // run by the same code as the binary's main.
 package cli
@@ -21,7 +23,6 @@ import (
 	"concordat/node/app"
 	"concordat/node/builtins"
 	"concordat/node/client"
-	"concordat/tests/fixture"
 	services "concordat/tests/service"
 )
 
@@ -35,7 +36,6 @@ func TestMain(m *testing.M) {
 const startTimeout = 60 * time.Second
 
 func TestScripts(t *testing.T) {
-	fixture.SkipIfShort(t, "starts services")
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata",
 		RequireExplicitExec: true,

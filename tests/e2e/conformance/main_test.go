@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package conformance runs the two checklists of CCF's behaviour, one for governance and one for
 // the HTTP interface, number by number on live nodes. The nodes are processes of their own with
 // real TLS. Requests go to the primary and to backups in turn, and use both versions of the

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package cosigning runs a service of three nodes as processes on loopback. Its roots are
 // co-signed, and the tests check its receipts offline.
 package cosigning

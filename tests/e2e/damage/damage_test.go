@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package damage removes, cuts and changes each kind of file of a founded service. Each case must
 // end right, or with a message that names the file and what to do.
 package damage

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package dev uses `concordat dev` like a developer of an application: one terminal runs it, an
 // editor changes files, and another terminal sends requests.
 package dev

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package disclosure tests what the reader of a grant gets, and what it does not.
 package disclosure
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package entries tests the built-in ledger over HTTP. tests/clients uses it with Azure's clients.
 package entries
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package erasure erases subjects in services of real processes, and then tries to get their data
 // back.
 package erasure

@@ -1,3 +1,3 @@
 // Package floods tests that a node with a hard memory limit lives through more load than fits. The
-// tests need both processors, so they run only with -flood, which is the length of each flood.
+// tests need both processors, so their stage runs alone.
 package floods

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build integration && linux
 
 package floods
 
@@ -11,16 +11,21 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"concordat/js-apps/runtime/region"
 	"concordat/node/tools/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 
-var duration = flag.Duration("flood", 0, "how long each flood lasts; 0 runs none")
+var (
+	duration = flag.Duration("flood", 15*time.Second, "how long each flood lasts")
+	enclave  = flag.String("enclave", "", "give the nodes the memory and the threads of this enclave")
+)
 
 // hardLimit counts all that a process has mapped for writing, used or not, as an enclave does. Go
 // ends a process that needs more.
@@ -35,9 +40,25 @@ func TestMain(m *testing.M) {
 	})
 }
 
+// limitAsEnclave gives the processes of a test the limits in the manifest of an enclave.
+func limitAsEnclave(t *testing.T, size string) {
+	fixture.Equal(t, region.LinkedForm(), region.Masked, "the engine of an enclave")
+	var manifest struct {
+		HeapSize int
+		Env      []struct{ Name, Value string }
+	}
+	fixture.Decode(t, fixture.File(t, fixture.Root(t), "node/attest/device", size+".json"), &manifest)
+	t.Setenv(limitEnv, strconv.Itoa(manifest.HeapSize))
+	for _, variable := range manifest.Env {
+		if strings.HasPrefix(variable.Name, "GO") {
+			t.Setenv(variable.Name, variable.Value)
+		}
+	}
+}
+
 func startService(t *testing.T, nodes int) *service.Service {
-	if *duration == 0 {
-		t.Skip("run by `make floods`")
+	if *enclave != "" {
+		limitAsEnclave(t, *enclave)
 	}
 	return service.Start(t, service.Options{
 		Nodes: nodes, Users: 2, App: "tests/e2e/floods/testdata/app",
@@ -56,7 +77,7 @@ func startService(t *testing.T, nodes int) *service.Service {
 func TestNodeSurvivesFloods(t *testing.T) {
 	s := startService(t, 1)
 	n := s.Leader()
-	fixture.Equal(t, fetchMetric(s, n, "memory_budget_bytes"), hardLimit/4*3)
+	fixture.Equal(t, fetchMetric(s, n, "memory_budget_bytes"), float64(processLimit()/4*3))
 	for _, c := range []struct {
 		name    string
 		loads   []loadGenerator

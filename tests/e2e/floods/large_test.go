@@ -1,4 +1,4 @@
-//go:build linux
+//go:build integration && linux
 
 package floods
 
@@ -86,9 +86,6 @@ type largeService struct {
 // Nodes under a hard limit hold a state of -state times that limit. One makes a snapshot, one joins
 // from it, the tool verifies it, and a service recovers from it. It takes five times as much disk.
 func TestSnapshotsOfALargeState(t *testing.T) {
-	if *duration == 0 {
-		t.Skip("run by `make floods` and `make figures`")
-	}
 	t.Setenv(limitEnv, strconv.Itoa(*limitMiB))
 	dir := t.TempDir()
 	s := largeService{

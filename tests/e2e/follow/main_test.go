@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package follow tests `concordat follow` with real nodes.
 package follow
 

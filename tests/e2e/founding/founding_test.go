@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package founding tests init and join with real processes: the lines of docs/DEPLOY.md, other
 // orders of them, and bad input.
 package founding

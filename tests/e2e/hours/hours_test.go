@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package hours runs five organisations over slow links, under a mixed load, with faults and votes.
 // The run writes records as it goes, and the verdict reads nothing but those.
 package hours

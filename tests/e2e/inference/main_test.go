@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package inference tests what callers, applications and auditors see of models, on real services.
 package inference
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package jobs tests the time of transactions, and scheduled jobs, in services of real processes.
 package jobs
 

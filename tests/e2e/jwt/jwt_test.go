@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package jwt runs services as processes beside a token issuer that the test starts. Members make
 // the service trust the issuer, and the service follows the issuer's keys.
 package jwt

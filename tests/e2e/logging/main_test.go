@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package logging sends the same requests to the logging application in Go (tests/apps/logging) and
 // to the one in JavaScript (js-apps/logging), on real services of one node and of three, and
 // expects the same responses. Where they differ, the list of requests says how, and why.

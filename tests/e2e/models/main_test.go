@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package models follows the file of a model through the life of a service: the vote, the upload,
 // nodes that die and join, a backup and a recovery.
 package models

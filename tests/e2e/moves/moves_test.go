@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package moves takes the nodes of a founded service to other addresses.
 package moves
 

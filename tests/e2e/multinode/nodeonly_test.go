@@ -1,35 +1,24 @@
+//go:build integration
+
 package multinode
 
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"testing"
 
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/engine"
 	"concordat/tests/service"
 )
-
-// buildProgram builds a package of this repository, and returns the path of the program.
-func buildProgram(t *testing.T, pkg, tags string) string {
-	t.Helper()
-	program := filepath.Join(t.TempDir(), filepath.Base(pkg))
-	build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-buildvcs=false",
-		"-ldflags=-s -w", "-tags", tags, "-o", program, pkg)
-	build.Dir, build.Env = fixture.Root(t), append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building %s: %v\n%s", pkg, err, out)
-	}
-	return program
-}
 
 // concordat-node founds a service, and `concordat node` joins it. Each is primary for a while.
 func TestBothProgramsServeInOneService(t *testing.T) {
 	whole := service.Binary(t)
 	w := startService(t, service.Options{
-		Nodes: 1, Binary: buildProgram(t, "./node/cmd/concordat-node", "nodeonly"), JoinerBinary: whole,
+		Nodes: 1, Binary: engine.Build(t, "./node/cmd/concordat-node", "-tags=nodeonly"),
+		JoinerBinary: whole,
 	})
 	founder := w.Leader()
 	digest := sha256.Sum256(fixture.File(t, whole))
@@ -49,7 +38,7 @@ func TestBothProgramsServeInOneService(t *testing.T) {
 
 // With the tag nodeonly, an application in Go serves its endpoints and has no tools.
 func TestANodeOnlyApplicationServes(t *testing.T) {
-	program := buildProgram(t, "./tests/apps/loans/cmd/loans", "nodeonly")
+	program := engine.Build(t, "./tests/apps/loans/cmd/loans", "-tags=nodeonly")
 	tool := exec.CommandContext(t.Context(), program, "keygen", "--help")
 	out, _ := tool.CombinedOutput()
 	fixture.Equal(t, tool.ProcessState.ExitCode(), 2, "exit code of a tool:", string(out))

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package openapi collects the OpenAPI documents of running services: concordat alone and with the
 // logging application in JavaScript, the samples in Go, and governance in both its versions. It
 // checks what a reader relies on. With -documents it also writes them to files, and `make openapi`

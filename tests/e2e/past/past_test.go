@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package past requests past states from a live service: after rekeys, across elections, on every
 // node, and on one that joined later.
 package past
@@ -143,9 +145,6 @@ func (w *testService) verifyReceipt(p historicalValue, id ledger.TxID, cert []by
 // TestKeyHistory: each node knows what wrote it, after rekeys and across an election, and so
 // does a node that has only the ledger.
 func TestKeyHistory(t *testing.T) {
-	if testing.Short() {
-		t.Skip("three processes")
-	}
 	w := &testService{written: map[string][]committedWrite{},
 		Service: service.Start(t, service.Options{
 			App: service.WriteApp(t, appJSON, appModule), Nodes: 3, ChunkSize: "20KB",

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package powercut kills all nodes of a founded service under load. It must come back by itself
 // with every commit, and never from an older copy.
 package powercut

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package proofs tests provable answers, from the request to the words of the verifier.
 package proofs
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package reboot tests nodes with command.type Auto, whose machines stop and start again with the
 // same configuration.
 package reboot

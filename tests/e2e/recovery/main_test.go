@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package recovery tests the disaster of a service: all nodes are gone, and it is recovered from
 // one node's files and its members' shares.
 package recovery

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package rehearsal runs `concordat recover rehearse` on ledgers that CCF wrote, with and without
 // the members whose keys were recorded with them.
 package rehearsal

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package repeats tests clients that send a write again, and applications in Go that shape the
 // node's responses for the clients of other products.
 package repeats

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package replacement tests what happens to nodes that die or are paused, and to those that take
 // their seats. The nodes are processes on loopback.
 package replacement

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package roots runs followers of three organisations beside a service that is recovered from old
 // copies, and made into two.
 package roots

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package sites_test guards the bytes that cross slow links. No test here depends on a time.
 package sites_test
 

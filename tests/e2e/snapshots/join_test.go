@@ -1,3 +1,5 @@
+//go:build integration
+
 package snapshots
 
 import (
@@ -163,9 +165,6 @@ func (j *joinTest) firstSeqno(n *sandbox.Node) ledger.Seqno {
 // A node joins after thousands of transactions without fetching them, then one with folders full of
 // invalid snapshots, and one without any snapshot.
 func TestANodeJoinsFromASnapshot(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts many processes")
-	}
 	j := startJoinTest(t, 1000)
 	j.write(2500)
 	good, name := j.waitSnapshot(1500)

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package snapshots runs services as processes, makes them take snapshots, and fetches and checks
 // those as an operator would.
 package snapshots

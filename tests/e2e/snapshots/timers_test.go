@@ -1,3 +1,5 @@
+//go:build integration
+
 package snapshots
 
 import (
@@ -16,9 +18,6 @@ import (
 // Runs a service with all timers of CCF's configuration, set to short times: snapshots by time that
 // backups copy, the removal of old files, and that of the row of a node that never joined.
 func TestPeriodicSnapshotsAndCleanup(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts many processes")
-	}
 	archive := t.TempDir()
 	j := startAdjusted(t, func(_ string, config map[string]any) {
 		config["snapshots"] = map[string]any{

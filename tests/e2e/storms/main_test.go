@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package storms tests governance of three real nodes under load. There is a new ledger secret
 // every second while clients write and a primary dies, and members vote on the same proposals at
 // the same moment through different nodes.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package storms
 
 import (
@@ -46,9 +48,6 @@ var threshold = service.Action{
 // No committed write is lost, every receipt verifies, and every private value can be read: now, as
 // of its transaction, and offline, at every node, also at one that joins afterwards.
 func TestARekeyEverySecond(t *testing.T) {
-	if testing.Short() {
-		t.Skip("writes for a quarter of a minute")
-	}
 	w := startService(t, service.Options{Nodes: 3, Members: 2})
 	w.Pass(threshold)
 	s := &storm{
@@ -63,9 +62,6 @@ func TestARekeyEverySecond(t *testing.T) {
 
 // Members rekey and refresh shares as fast as they can, several at a time.
 func TestRekeysOnOneNode(t *testing.T) {
-	if testing.Short() {
-		t.Skip("writes for seconds")
-	}
 	w := startService(t, service.Options{Nodes: 1, Members: 2})
 	w.Pass(threshold)
 	s := &storm{

@@ -1,3 +1,5 @@
+//go:build integration
+
 package storms
 
 import (
@@ -82,9 +84,6 @@ type voteResponse struct {
 // requests, and the other one redirects clients. The ledger must have one outcome for each
 // proposal, and explain every response.
 func TestVotesAtTheSameMoment(t *testing.T) {
-	if testing.Short() {
-		t.Skip("votes on hundreds of proposals")
-	}
 	count := 200
 	if *fullLength {
 		count = 1000

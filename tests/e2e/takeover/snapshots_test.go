@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package takeover continues ledgers that CCF wrote. It tests their snapshots, and the recovery of
 // recorded services on running nodes.
 package takeover

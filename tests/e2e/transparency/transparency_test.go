@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package transparency uses the built-in transparency service over HTTP. tests/clients has its
 // official clients.
 package transparency

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package years lives through the years of a consortium, under load and by the manual's lines.
 package years
 

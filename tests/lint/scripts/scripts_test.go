@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package scripts gives files in Python, shell and JavaScript to their linters and type checkers.
 // tests/run/lint-scripts installs those, and runs these tests.
 package scripts
@@ -19,7 +21,7 @@ var tools = flag.String("tools", "", "the folder in which tests/run/lint-scripts
 func needTools(t *testing.T) {
 	t.Helper()
 	if *tools == "" {
-		t.Skip("make lint-scripts runs this")
+		fixture.Missing(t, "the tools of `make lint-scripts`")
 	}
 }
 

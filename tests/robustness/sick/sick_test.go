@@ -1,3 +1,5 @@
+//go:build integration
+
 package sick
 
 import (
@@ -156,7 +158,8 @@ func TestAKilledTestLeavesNothing(t *testing.T) {
 	hosts, _ := startSickServer(t, t.TempDir()) // says what is missing
 	fixture.Check(t, hosts.Close())
 	dir := t.TempDir()
-	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$",
+		"-test.paniconexit0") // as under go test, where package watchdog kills what a test leaves
 	child.Env = append(os.Environ(), dirEnv+"="+dir)
 	nodeproc.SetOwnGroup(child)
 	fixture.Must(child.StdinPipe())(t)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package consortium
 
 import (
@@ -43,6 +45,8 @@ func checkRehearsal(t *testing.T, e *sandbox.Enclave) {
 	plain := strings.Split(page.Section(t, "## Found a service").Steps()[1].Script, "\n")
 	changed := strings.Split(steps[1].Script, "\n")
 	page = page.Replace(plain[1], changed[1], plain[2], changed[2])
+	const warns = "<!-- warns: " // ENCLAVES.md announces one more warning of join
+	page = page.Replace(warns, warns+"this program is not the one of the invitation -->\n"+warns)
 	for _, o := range list {
 		o.UsesUp = true
 	}
