@@ -7,6 +7,7 @@
 //	```sh terminal=NAME   commands in a terminal of their own; the last one keeps running
 //	```text               directly after commands: lines of their output, in order
 //	<!-- test: LINES -->  waiting and clean-up, which a person does without a command
+//	<!-- warns: TEXT -->  the commands above may print a warning with this text; any other fails
 //
 // In output, "…" stands for any text, a transaction id for any other, and so do eight or more
 // hexadecimal digits. The output of a terminal is waited for. Hidden lines may use the functions
@@ -69,7 +70,8 @@ type Step struct {
 	Script   string
 	Terminal string // the name of the terminal that it runs in, if it has its own
 	Exit     int
-	Output   string // what the page prints as its output
+	Output   string   // what the page prints as its output
+	Warnings []string // texts of further warnings that the commands may print
 }
 
 var stepPattern = regexp.MustCompile("(?sm)^```sh(?: terminal=(\\w+))?(?: exit=(\\d+))?\n(.*?)^```\n" +
@@ -77,9 +79,13 @@ var stepPattern = regexp.MustCompile("(?sm)^```sh(?: terminal=(\\w+))?(?: exit=(
 
 // Steps returns the blocks of commands, the hidden ones too.
 func (p Page) Steps() (steps []Step) {
-	for _, m := range stepPattern.FindAllStringSubmatch(p.Text, -1) {
+	between := stepPattern.Split("\n"+p.Text+"\n", -1)
+	for i, m := range stepPattern.FindAllStringSubmatch(p.Text, -1) {
 		exit, _ := strconv.Atoi(m[2]) // 0 if there is none
-		steps = append(steps, Step{Terminal: m[1], Exit: exit, Script: m[3] + m[5], Output: m[4]})
+		steps = append(steps, Step{
+			Terminal: m[1], Exit: exit, Script: m[3] + m[5], Output: m[4],
+			Warnings: announcedWarnings(between[i+1]),
+		})
 	}
 	return steps
 }

@@ -49,12 +49,13 @@ type Shell struct {
 	input     io.Writer
 	done      chan bool // a value for each script; closed when the shell has ended
 	scripts   int
+	started   map[string]Step // the newest step of each terminal, by the path of its log
 }
 
 // NewShell starts a shell in a folder, with more variables in its environment.
 func NewShell(t testing.TB, dir string, env ...string) *Shell {
 	t.Helper()
-	s := &Shell{t: t, terminals: t.TempDir(), done: make(chan bool, 1)}
+	s := &Shell{t: t, terminals: t.TempDir(), done: make(chan bool, 1), started: map[string]Step{}}
 	cmd := exec.Command("bash")
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -70,6 +71,9 @@ func NewShell(t testing.TB, dir string, env ...string) *Shell {
 	t.Cleanup(func() {
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 		_ = cmd.Wait()
+		for log := range s.started {
+			s.checkTerminal(log)
+		}
 		s.logTerminals()
 	})
 	fmt.Fprintf(s.input, "terminals=%q\nexec {prompts}>&1\ntrap 'echo ended >&$prompts' EXIT\n%s",
@@ -97,7 +101,7 @@ func (s *Shell) RunStep(step Step) string {
 	var out string
 	switch {
 	case step.Terminal != "":
-		out = s.startTerminal(step)
+		return s.startTerminal(step)
 	case step.Exit != 0:
 		out = s.Exec(fmt.Sprintf("set +e\n(\nset -e\n%s)\ncode=$?\nset -e\n"+
 			"[ $code = %d ] || { echo \"exit code $code\"; false; }", step.Script, step.Exit))
@@ -107,6 +111,7 @@ func (s *Shell) RunStep(step Step) string {
 	if line := step.Lacks(out); line != "" {
 		s.t.Errorf("the output lacks %q:\n%s\n%s", line, step.Script, out)
 	}
+	step.CheckWarnings(s.t, out)
 	return out
 }
 
@@ -138,6 +143,8 @@ var lastCommand = regexp.MustCompile(`(?m)^(?:.*\\\n)*.+\n\z`)
 func (s *Shell) startTerminal(step Step) string {
 	s.t.Helper()
 	log := filepath.Join(s.terminals, step.Terminal+".log")
+	s.checkTerminal(log)
+	s.started[log] = step
 	fixture.Write(s.t, log, "")
 	s.Exec(fmt.Sprintf("(\n%s) >%q 2>&1 &\npids[%s]=$!",
 		lastCommand.ReplaceAllString(step.Script, "exec env $0"), log, step.Terminal))
@@ -150,6 +157,13 @@ func (s *Shell) startTerminal(step Step) string {
 		if time.Since(start) > terminalTimeout {
 			s.t.Fatalf("the terminal %s does not show %q", step.Terminal, line)
 		}
+	}
+}
+
+// checkTerminal looks for warnings in all that the last command of a terminal has printed.
+func (s *Shell) checkTerminal(log string) {
+	if step, ok := s.started[log]; ok {
+		step.CheckWarnings(s.t, string(fixture.File(s.t, log)))
 	}
 }
 
