@@ -10,7 +10,7 @@ import (
 
 // TestTheConsoleProposesEachEvent: each form gives a proposal that the service would carry out.
 func TestTheConsoleProposesEachEvent(t *testing.T) {
-	list, _ := orgs.Found(t)
+	list := orgs.Found(t)
 	dora := orgs.New(t, "dora")[0]
 	dora.Run("concordat init member dora").Exits(0)
 	console := list[0].Start("concordat console")

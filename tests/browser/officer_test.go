@@ -36,7 +36,7 @@ func (p *tab) checkLacks(texts ...string) {
 
 // TestAnOfficerDecidesFromTheConsole: an upgrade, a tampered one, a lost key and an expulsion.
 func TestAnOfficerDecidesFromTheConsole(t *testing.T) {
-	list, _ := orgs.Found(t)
+	list := orgs.Found(t)
 	alice, bob, carol := list[0], list[1], list[2]
 	propose := func(line string) string {
 		return strings.TrimSpace(alice.Run("concordat gov " + line + " --vote --output id").Exits(0).Out)

@@ -72,6 +72,7 @@ await sh -c 'concordat call /app/api | grep whoami'`, strings.Join(codeBlocks(pa
 
 // Without -npm the app is the same one in JavaScript, which needs no build.
 func TestAppsManual(t *testing.T) {
+	t.Parallel()
 	page := manual.Read(t, "APPS.md")
 	page = page.Replace(page.Section(t, deploySection).Text, "", page.Section(t, goSection).Text, "")
 	if !*withNPM {
@@ -97,6 +98,7 @@ concordat receipt verify receipt.cose --transaction $TX --service-cert workspace
 
 // The page runs the sample's own tests too.
 func TestInvoiceSampleManual(t *testing.T) {
+	t.Parallel()
 	page := manual.Read(t, "INVOICES.md")
 	source := string(fixture.File(t, fixture.Root(t), "js-apps/invoices/src/invoices.js"))
 	for line := range strings.Lines(strings.Join(codeBlocks(page, "js"), "")) {
@@ -112,7 +114,8 @@ concordat receipt verify event.json --service-cert $CA --output json |
 
 // The service is the one that DEPLOY.md founds.
 func TestAppsManualOnAFoundedService(t *testing.T) {
-	list, _ := orgs.Found(t)
+	t.Parallel()
+	list := orgs.Found(t)
 	dir := filepath.Dir(list[0].Dir)
 	page := manual.Read(t, "APPS.md").Section(t, deploySection).Replace("127.0.0.1:8000", list[0].Address)
 	for _, name := range []string{"alice", "bob", "dave"} {
@@ -125,7 +128,9 @@ func TestAppsManualOnAFoundedService(t *testing.T) {
 }
 
 func TestGoAppsManual(t *testing.T) {
+	t.Parallel()
 	page := manual.Read(t, "APPS.md").Section(t, goSection).Replace(
+		"go get\n", "go get\n"+useConfinedEngine(t),
 		"bin/notes dev\n", "bin/notes dev --models ../js-apps/loans/models\n",
 		"<!-- test: stop go -->", hidden(`
 bin/notes call /app/notes/2 --as user0 -X PUT --data '{"txt":"pay"}' || echo "exit $?"

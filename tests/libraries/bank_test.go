@@ -25,22 +25,11 @@ func foundBank(t *testing.T) *bank {
 	list := orgs.New(t, "alice", "bob", "carol", "page") // the last one only lends its port
 	b, alice := &bank{orgs: list[:3]}, list[0]
 	b.config.Origin, b.config.Target = "http://"+list[3].Address, "/app/transfer/1"
-	for _, o := range b.orgs {
-		o.Run("concordat init member " + o.Name).Exits(0)
-	}
-	for _, o := range b.orgs {
-		line := "concordat join ../alice/service.invitation --yes"
-		if o == alice {
-			line = "concordat init service ../*/*.card --threshold 2"
-		}
-		o.Run(line + " --address " + o.Address).Exits(0)
+	orgs.Found(t, orgs.By(b.orgs...), orgs.WithStart(func(o *orgs.Org) {
 		allowOrigin(t, o.Path("node/config.json"), b.config.Origin)
-		o.StartNode()
-		o.StartFollower()
-	}
+		o.Boot()
+	}))
 	for _, o := range b.orgs {
-		o.Follower.WaitOutput("Clients trust ca_cert.pem")
-		o.WaitFollowing()
 		b.clients = append(b.clients, o.Client())
 		b.config.URLs = append(b.config.URLs, "https://"+o.Address)
 	}

@@ -81,7 +81,7 @@ func (s keyringService) awaitOnly(dir string, want keyring.Name) {
 }
 
 func TestCopiesOfTheKeyring(t *testing.T) {
-	list, _ := orgs.Found(t)
+	list := orgs.Found(t)
 	alice, bob, carol := list[0], list[1], list[2]
 	s, folder := keyringService{t, list, alice.Client()}, alice.Path("../backup")
 	bucket, cert := newStore(t).target("x"), alice.Path("ca_cert.pem")

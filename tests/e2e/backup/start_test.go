@@ -27,10 +27,7 @@ func TestRecoverStartFromABucketAtANewAddress(t *testing.T) {
 		out := alice.Run("concordat gov new " + action + " --vote").Exits(0).Out
 		return regexp.MustCompile(`transaction ([\d.]+)`).FindStringSubmatch(out)[1]
 	}
-	alice.Run("concordat init member alice").Exits(0)
-	alice.Run("concordat init service alice.card --address " + alice.Address).Exits(0)
-	alice.StartUp()
-	alice.WaitFollowing()
+	orgs.Found(t, orgs.By(alice), orgs.WithUp())
 	last := pass("set_user --cert member_cert.pem")
 	alice.Run("concordat backup run " + place).Exits(0)
 	alice.Run("concordat backup verify " + place + " --at-least " + last).Exits(0)

@@ -20,7 +20,6 @@ import (
 	"concordat/node/tools/follow"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
-	"concordat/tests/manual"
 	"concordat/tests/service"
 )
 
@@ -62,7 +61,7 @@ func found(t *testing.T, recovered bool) *consortium {
 	service.SkipAudit(t, c.root, "the sweep damages these")
 	fixture.Check(t, os.Mkdir(filepath.Join(c.root, "backup"), 0o755))
 	gateway := c.startGateway()
-	c.foundByTheManual()
+	c.foundService()
 	c.addUserAndModel()
 	c.pass("gov new set_erasure --grace 7d")
 	for round := range rounds {
@@ -95,14 +94,12 @@ func found(t *testing.T, recovered bool) *consortium {
 	return c
 }
 
-// foundByTheManual gives the nodes their settings through the environment, since the manual's lines
-// have none.
-func (c *consortium) foundByTheManual() {
+// foundService gives the nodes their settings through the environment.
+func (c *consortium) foundService() {
 	c.Setenv("CONCORDAT_FILES_CLEANUP__MAX_COMMITTED_LEDGER_CHUNKS", "2")
 	c.Setenv("CONCORDAT_FILES_CLEANUP__MAX_SNAPSHOTS", "2")
 	c.Setenv("CONCORDAT_FILES_CLEANUP__INTERVAL", "1s")
-	page := manual.Read(c, "DEPLOY.md").Section(c, "## Found a service")
-	orgs.RunPage(c, c.orgs, page.Replace("--threshold 2", "--threshold 2 --builtin ledger"))
+	orgs.Found(c, orgs.By(c.orgs...), orgs.WithFlags("--builtin ledger"))
 }
 
 func (c *consortium) addUserAndModel() {

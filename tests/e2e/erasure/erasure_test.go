@@ -53,7 +53,7 @@ func waitForKeyring(t testing.TB, c *client.Client) {
 func TestNoFileAndNoKeyBringsAnErasedValueBack(t *testing.T) {
 	const annsNote, bensNote = "the note on Ann", "the note on Ben"
 	released := fixture.Must(revision.Build(fixture.Root(t), revision.Fourth, "./node/cmd/concordat"))(t)
-	list, _ := orgs.Found(t)
+	list := orgs.Found(t)
 	alice, c := list[0], list[0].Client()
 	vote := func(action string) {
 		id := alice.Run("concordat gov new " + action + " --vote --output id").Exits(0).Out

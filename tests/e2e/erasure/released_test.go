@@ -19,10 +19,7 @@ func TestWhatTheFifthReleaseStoredOpens(t *testing.T) {
 	const note = "the note on Ben"
 	alice := orgs.New(t, "alice")[0]
 	alice.Program = fixture.Must(revision.Build(fixture.Root(t), revision.Fifth, "./node/cmd/concordat"))(t)
-	alice.Run("concordat init member alice").Exits(0)
-	alice.Run("concordat init service alice.card --address " + alice.Address).Exits(0)
-	alice.StartUp()
-	alice.WaitFollowing()
+	orgs.Found(t, orgs.By(alice), orgs.WithUp())
 	vote := func(action string) { alice.Run("concordat gov new " + action + " --vote").Exits(0) }
 	vote("set_erasure --grace 5m")
 	vote("set_js_app --app " + filepath.Join(fixture.Root(t), appDir))

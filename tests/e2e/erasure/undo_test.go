@@ -31,11 +31,7 @@ func listKeyrings(dir string) (names []keyring.Name) {
 // The steps are those of "Undo a mistaken erasure" in docs/KEYRING.md.
 func TestAMistakenErasureIsUndoneWithinTheGracePeriod(t *testing.T) {
 	const note = "the note on Ann"
-	alice := orgs.New(t, "alice")[0]
-	alice.Run("concordat init member alice").Exits(0)
-	alice.Run("concordat init service alice.card --address " + alice.Address).Exits(0)
-	alice.StartUp()
-	alice.WaitFollowing()
+	alice := orgs.FoundAlone(t)
 	vote := func(action string) { alice.Run("concordat gov new " + action + " --vote").Exits(0) }
 	c := alice.Client()
 	awaitFollower := func() {

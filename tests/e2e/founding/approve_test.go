@@ -14,7 +14,7 @@ import (
 // shares.
 func TestMembersApproveWithoutFollowers(t *testing.T) {
 	t.Parallel()
-	list, _ := orgs.Found(t)
+	list := orgs.Found(t)
 	for _, o := range list {
 		o.WaitFollowing()
 		o.Follower.Kill()

@@ -19,7 +19,7 @@ import (
 // down, so both are needed. The recovery then reaches people, and holds up no script.
 func TestAPowerCutAfterANewAuthority(t *testing.T) {
 	t.Parallel()
-	list, _ := orgs.Found(t)
+	list := orgs.Found(t)
 	alice, bob := list[0], list[1]
 	for _, o := range list {
 		o.WaitFollowing()
@@ -64,7 +64,7 @@ func TestAPowerCutAfterANewAuthority(t *testing.T) {
 // Followers get both authorities, and reopen the service with them. An emergency then ends both.
 func TestAPowerCutDuringAnOverlap(t *testing.T) {
 	t.Parallel()
-	list, _ := orgs.Found(t)
+	list := orgs.Found(t)
 	alice, bob := list[0], list[1]
 	old := fixture.File(t, bob.Path("ca_cert.pem"))
 	former := fixture.Save(t, "ca_cert.pem", old)

@@ -16,7 +16,7 @@ import (
 // The nodes have the default limits, and Bob's node forwards or redirects to the primary.
 func TestAFoundedServiceTakesALargeApp(t *testing.T) {
 	t.Parallel()
-	list, _ := orgs.Found(t)
+	list := orgs.Found(t)
 	alice, bob := list[0], list[1]
 	fixture.Check(t, os.MkdirAll(bob.Path("app/src"), 0o755))
 	module := `export const size = () => ({body: {size: library.length}});

@@ -88,7 +88,7 @@ func propose(o *orgs.Org, line string) (id string) {
 
 func TestVotingKeysStayOffline(t *testing.T) {
 	t.Parallel()
-	list, _ := orgs.Found(t)
+	list := orgs.Found(t)
 	alice, bob, carol := list[0], list[1], list[2]
 	keyOf := map[*orgs.Org]string{}
 	for _, o := range list {

@@ -16,6 +16,7 @@ import (
 	"concordat/node/client/profile"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
+	"concordat/tests/manual"
 	"concordat/tests/service"
 )
 
@@ -88,7 +89,8 @@ func checkKeysStay(t *testing.T, o *orgs.Org, root string) {
 
 func TestNineCommands(t *testing.T) {
 	t.Parallel()
-	list, lines := orgs.Found(t)
+	list := orgs.New(t, "alice", "bob", "carol")
+	lines := orgs.RunPage(t, list, manual.Read(t, "DEPLOY.md").Section(t, "## Found a service"))
 	fixture.Equal(t, len(lines), 9)
 	checkOpen(t, list, 0)
 	alice, bob := list[0], list[1]

@@ -32,11 +32,12 @@ func awaitStatus(t *testing.T, o *orgs.Org, texts ...string) {
 
 func TestJoinAfterTheOpening(t *testing.T) {
 	t.Parallel()
-	list := initMembers(t, "alice", "dora", "erin")
+	list := orgs.New(t, "alice", "dora", "erin")
 	alice, dora, erin := list[0], list[1], list[2]
-	alice.Run("concordat init service alice.card --address " + alice.Address).Exits(0)
-	alice.StartUp()
-	alice.WaitFollowing()
+	orgs.Found(t, orgs.By(alice), orgs.WithUp())
+	for _, o := range list[1:] {
+		o.Run("concordat init member " + o.Name).Exits(0)
+	}
 	authority := fixture.File(t, alice.Path("ca_cert.pem"))
 	bare := "concordat join https://" + alice.Address
 	join := bare + " --fingerprint " + founding.KeyFingerprint(authority)

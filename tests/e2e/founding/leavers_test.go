@@ -50,7 +50,7 @@ func awaitOutput(t *testing.T, o *orgs.Org, line string, parts ...string) (out s
 // Two of three rotate, who were a majority.
 func TestOrganisationsRotateTheirKeysAndKeepTheirNodes(t *testing.T) {
 	t.Parallel()
-	list, _ := orgs.Found(t)
+	list := orgs.Found(t)
 	alice, bob, carol := list[0], list[1], list[2]
 	nodes := alice.Run("concordat gov nodes").Exits(0).Out
 	bob.Run("concordat gov switch-keys").Exits(2)
@@ -79,7 +79,7 @@ func TestOrganisationsRotateTheirKeysAndKeepTheirNodes(t *testing.T) {
 
 func TestLeaversAreRememberedAlsoFromBeforeAnUpgrade(t *testing.T) {
 	t.Parallel()
-	list, _ := orgs.Found(t)
+	list := orgs.Found(t)
 	alice, bob, carol := list[0], list[1], list[2]
 	adopt := func(files []constitution.File, voters ...*orgs.Org) {
 		text := constitution.Join(append(files, constitution.Virtual()))

@@ -29,7 +29,7 @@ func withMemory(o *orgs.Org, path string) *orgs.Org {
 // Under systemd the follower runs in a copy of the member's folder, and commands in the original.
 func TestCommandsFindAFollowerThatHasMoved(t *testing.T) {
 	t.Parallel()
-	list, _ := orgs.Found(t)
+	list := orgs.Found(t)
 	alice, bob := list[0], list[1]
 	alice.Follower.Kill()
 	unit := *alice

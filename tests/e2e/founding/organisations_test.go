@@ -15,7 +15,7 @@ import (
 // Package years has the events of docs/MEMBERS.md.
 func TestRulesAndRecordsAreEdited(t *testing.T) {
 	t.Parallel()
-	list, _ := orgs.Found(t)
+	list := orgs.Found(t)
 	checkRuleEdits(t, list[0])
 	checkRecordsComeBack(t, list)
 	list[0].Run("concordat gov admit ca_cert.pem").Fails()

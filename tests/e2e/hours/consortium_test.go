@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -62,24 +63,18 @@ func found(t *testing.T, dir records, random *rand.Rand) *consortium {
 	c.link = fixture.Must(wan.ParseLink(cmp.Or(os.Getenv("LINKS"), defaultLink)))(t)
 	fixture.Check(t, os.MkdirAll(dir.path(processesDir), 0o755))
 	network := wantest.Attached(t)
-	for _, o := range orgs.New(t, names...) {
+	list := orgs.New(t, names...)
+	for _, o := range list {
 		site := wantest.Add(t, network, c.link)
 		o.Address, o.Launch = site.HostPort(8000), site.Start
-		o.Run("concordat init member " + o.Name).Exits(0)
 		c.orgs = append(c.orgs, organisation{o, site})
 	}
 	alice := c.orgs[0]
-	alice.Run("concordat init service ../*/*.card --threshold 3 --address " + alice.Address).Exits(0)
-	c.shrinkHistoryCache(alice)
-	c.startUp(alice)
-	for _, o := range c.orgs[1:] {
-		o.Run("concordat join ../alice/service.invitation --yes --address " + o.Address).Exits(0)
-		c.shrinkHistoryCache(o)
-		c.startUp(o)
-	}
-	for _, o := range c.orgs {
-		o.Follower.WaitOutput("the service is open")
-	}
+	orgs.Found(t, orgs.By(list...), orgs.WithStart(func(o *orgs.Org) {
+		founder := c.orgs[slices.Index(list, o)]
+		c.shrinkHistoryCache(founder)
+		c.startUp(founder)
+	}))
 	// If the run is interrupted, the link leads to a ledger by which it can be judged.
 	fixture.Check(t, os.Symlink(alice.Path("follower/ledger"), dir.path(ledgerDir)))
 	c.deployApp()

@@ -35,18 +35,8 @@ func found(t *testing.T) *consortium {
 	for i, o := range c.list {
 		o.UsesUp = true
 		c.spare = append(c.spare, strings.Replace(all[3+i].Address, "127.0.0.1", "localhost", 1))
-		o.Run("concordat init member " + o.Name).Exits(0)
 	}
-	line := "concordat init service ../*/*.card --threshold 2"
-	for _, o := range c.list {
-		o.Run(line + " --address " + o.Address).Exits(0)
-		o.StartUp()
-		o.Node.WaitOutput("node started")
-		line = "concordat join ../alice/service.invitation --yes"
-	}
-	for _, o := range c.list {
-		o.WaitFollowing()
-	}
+	orgs.Found(t, orgs.By(c.list...))
 	return c
 }
 

@@ -18,7 +18,6 @@ import (
 	"concordat/node/tools/follow/alert"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
-	"concordat/tests/manual"
 	"concordat/tests/service"
 )
 
@@ -42,7 +41,7 @@ func found(t *testing.T) *consortium { return foundWith(t, newOrgs(t)) }
 
 func foundWith(t *testing.T, list []*orgs.Org) *consortium {
 	c := &consortium{T: t, orgs: list}
-	orgs.RunPage(t, list, manual.Read(t, "DEPLOY.md").Section(t, "## Found a service"))
+	orgs.Found(t, orgs.By(list...))
 	alice, bob := c.orgs[0], c.orgs[1]
 	c.authority = fixture.Save(t, "ca_cert.pem", fixture.File(t, alice.Path("ca_cert.pem")))
 	for _, o := range c.orgs {

@@ -20,7 +20,7 @@ import (
 func TestAFormerMajority(t *testing.T) {
 	t.Parallel()
 	c := &consortium{T: t}
-	c.orgs, _ = orgs.Found(t)
+	c.orgs = orgs.Found(t)
 	alice, bob, carol := c.orgs[0], c.orgs[1], c.orgs[2]
 	c.waitSummary(alice, "needs no person, if 2 of 3 nodes and 2 of 3 followers", "Members:")
 	for _, o := range c.orgs[:2] {

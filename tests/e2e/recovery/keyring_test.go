@@ -118,14 +118,10 @@ func TestARecoveryWithoutTheKeyringNeedsAnOverrideAndAVote(t *testing.T) {
 // Only a folder that no command has named yet has the keyring.
 func TestRecoverStartLooksForTheKeyring(t *testing.T) {
 	t.Parallel()
-	alice := orgs.New(t, "alice")[0]
+	alice := orgs.FoundAlone(t)
 	hasKeyring := func() bool {
 		return strings.Contains(alice.Run("concordat status").Out, "on 1 of 1 nodes")
 	}
-	alice.Run("concordat init member alice").Exits(0)
-	alice.Run("concordat init service alice.card --address " + alice.Address).Exits(0)
-	alice.StartUp()
-	alice.WaitFollowing()
 	alice.Run("concordat gov new set_erasure --grace 2d --vote").Exits(0)
 	alice.Run("concordat gov new set_erasure").Exits(0).Prints("172800")
 	service.Wait(t, "the follower has the keyring", func() bool {

@@ -58,14 +58,6 @@ func New(t testing.TB, names ...string) (list []*Org) {
 	return list
 }
 
-// Found runs "Found a service" of docs/DEPLOY.md, and waits until all three followers follow the
-// open service. It returns alice, bob and carol, and the lines.
-func Found(t testing.TB) (list []*Org, lines []string) {
-	t.Helper()
-	list = New(t, "alice", "bob", "carol")
-	return list, RunPage(t, list, manual.Read(t, "DEPLOY.md").Section(t, "## Found a service"))
-}
-
 // decided matches what a command prints of a proposal, with its id and its transaction.
 var decided = regexp.MustCompile(`(?m)^([0-9a-f]{64}) .*\(transaction ([\d.]+), committed\)`)
 
@@ -126,15 +118,14 @@ func RunStep(t testing.TB, list []*Org, step manual.Step) (lines []string, outpu
 			switch {
 			case line == nodeLine:
 				o.StartNode()
-			case line == upLine && o.UsesUp:
-				o.StartUp()
 			case line == upLine:
-				o.StartNode()
-				o.StartFollower()
+				o.Boot()
 			case line == followerLine:
 				o.StartFollower()
 			default:
-				output += o.runLine(line)
+				result := o.runLine(line)
+				step.CheckWarnings(t, result.Out+result.Errs)
+				output += result.Out
 			}
 		}
 	}
@@ -151,7 +142,7 @@ func RunStep(t testing.TB, list []*Org, step manual.Step) (lines []string, outpu
 }
 
 // runLine runs a line that must succeed. Those of the founding must say what comes next.
-func (o *Org) runLine(line string) string {
+func (o *Org) runLine(line string) fixture.CommandResult {
 	o.t.Helper()
 	if strings.HasPrefix(line, "concordat join ") {
 		line += " --yes" // the reader's answer, at a terminal
@@ -163,7 +154,7 @@ func (o *Org) runLine(line string) string {
 	if strings.HasPrefix(line, "concordat init ") || strings.HasPrefix(line, "concordat join ") {
 		result.Prints("next")
 	}
-	return result.Out
+	return result
 }
 
 // The lines of every boot.
@@ -268,6 +259,16 @@ func (o *Org) StartUp() {
 		o.Node = o.Start(upLine)
 	}
 	o.Follower = o.Node
+}
+
+// Boot starts the node and the follower, as UsesUp says.
+func (o *Org) Boot() {
+	if o.UsesUp {
+		o.StartUp()
+		return
+	}
+	o.StartNode()
+	o.StartFollower()
 }
 
 // WaitFollowing waits until the follower remembers a root, and has no alert.
