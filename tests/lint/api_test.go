@@ -21,10 +21,11 @@ import (
 	"testing"
 
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/engine"
 	"concordat/tests/revision"
 )
 
-var writeAPI = flag.Bool("write-api", false, "write the exported names of the releases again")
+var writeAPI = flag.Bool("write-api", false, "add the exported names of the newest release")
 
 // built lists the packages that other people's programs are built with.
 var built = []string{
@@ -48,6 +49,16 @@ var written = map[string][]string{
 	"node/attest/snp":  {"Verifier"},
 	"js-apps/api":      {"Caller", "JWT", "State"},
 }
+
+// accessors hand out or take the node's own types. They stay, but since 0.5.0 the list takes no
+// name that only they reach.
+var accessors = []string{
+	"app.Build", "app.App.Dynamic", "app.App.Host", "app.Builtin.Native", "app.Ctx.Frontend",
+	"apptest.App.Begin", "custom.Registry.Document", "custom.Registry.Routes",
+}
+
+// frozenBehindAccessors is the number of such names that releases up to 0.4.0 put on the list.
+const frozenBehindAccessors = 600
 
 const apiFile = "testdata/api.txt"
 
@@ -79,7 +90,7 @@ func TestReleasedAPIIsUnchanged(t *testing.T) {
 		writeReleased(t)
 	}
 	released := strings.Split(strings.TrimSpace(string(fixture.File(t, apiFile))), "\n")
-	now := exports(t, fixture.Root(t))
+	now := exports(t, fixture.Root(t), nil)
 	if len(released) < 100 {
 		t.Errorf("%s has %d lines only", apiFile, len(released))
 	}
@@ -90,16 +101,31 @@ func TestReleasedAPIIsUnchanged(t *testing.T) {
 	}
 }
 
+func TestAccessorsFreezeNoFurtherNames(t *testing.T) {
+	all, direct := exports(t, fixture.Root(t), nil), exports(t, fixture.Root(t), accessors)
+	count := 0
+	for line := range strings.SplitSeq(string(fixture.File(t, apiFile)), "\n") {
+		if all[line] && !direct[line] {
+			count++
+		}
+	}
+	if count == 0 || count > frozenBehindAccessors {
+		t.Errorf("%s has %d names that only accessors reach, want 1 to %d", apiFile, count,
+			frozenBehindAccessors)
+	}
+}
+
+// writeReleased adds the names of the newest release to the list.
 func writeReleased(t *testing.T) {
 	t.Helper()
-	lines := releasedExports(t, revision.First)
-	maps.Copy(lines, releasedExports(t, revision.Second))
-	maps.Copy(lines, releasedExports(t, revision.Third))
-	maps.Copy(lines, releasedExports(t, revision.Fourth))
+	lines := releasedExports(t, revision.Fifth, accessors)
+	for line := range strings.Lines(string(fixture.File(t, apiFile))) {
+		lines[strings.TrimSpace(line)] = true
+	}
 	fixture.Write(t, apiFile, strings.Join(slices.Sorted(maps.Keys(lines)), "\n")+"\n")
 }
 
-func releasedExports(t *testing.T, release string) map[string]bool {
+func releasedExports(t *testing.T, release string, opaque []string) map[string]bool {
 	t.Helper()
 	dir := t.TempDir()
 	archive := filepath.Join(t.TempDir(), "source.tar")
@@ -110,19 +136,20 @@ func releasedExports(t *testing.T, release string) map[string]bool {
 			t.Fatalf("%s: %v: %s", args[0], err, out)
 		}
 	}
-	return exports(t, dir)
+	return exports(t, dir, opaque)
 }
 
 // exports lists what the packages export, a name a line. Packages have their names there,
 // not their folders, since a package that signatures only mention may move.
-func exports(t *testing.T, root string) map[string]bool {
+// It does not follow the signatures of the functions and methods in opaque.
+func exports(t *testing.T, root string, opaque []string) map[string]bool {
 	t.Helper()
 	files := compiled(t, root)
 	from := importer.ForCompiler(token.NewFileSet(),
 		"gc", func(path string) (io.ReadCloser, error) {
 			return os.Open(files[path])
 		})
-	l := &listing{lines: map[string]bool{}, seen: map[*types.TypeName]bool{}}
+	l := &listing{lines: map[string]bool{}, seen: map[*types.TypeName]bool{}, opaque: opaque}
 	for _, path := range builtIn(root) {
 		p := fixture.Must(from.Import(module + path))(t)
 		for _, name := range p.Scope().Names() {
@@ -145,11 +172,10 @@ func exports(t *testing.T, root string) map[string]bool {
 // compiled are the files in which the compiler says what each package exports.
 func compiled(t *testing.T, root string) map[string]string {
 	t.Helper()
-	cmd := exec.Command("go", "list", "-export", "-deps", "-json=ImportPath,Export")
+	cmd := engine.Go(t, root, "list", "-export", "-deps", "-json=ImportPath,Export")
 	for _, path := range slices.AppendSeq(builtIn(root), maps.Keys(written)) {
 		cmd.Args = append(cmd.Args, "./"+path)
 	}
-	cmd.Dir = root
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
@@ -170,8 +196,9 @@ func compiled(t *testing.T, root string) map[string]string {
 
 // listing grows by what the types in it need.
 type listing struct {
-	lines map[string]bool
-	seen  map[*types.TypeName]bool
+	lines  map[string]bool
+	seen   map[*types.TypeName]bool
+	opaque []string
 }
 
 // former are names that packages had when they stood elsewhere.
@@ -189,7 +216,7 @@ func (l *listing) object(o types.Object) {
 		l.add("const %s.%s %s", byName(o.Pkg()), o.Name(), o.Type())
 	case *types.Func:
 		l.add("func %s.%s%s", byName(o.Pkg()), o.Name(), signature(o.Signature()))
-		l.needs(o.Type())
+		l.follow(byName(o.Pkg()), o)
 	default:
 		l.add("var %s.%s %s", byName(o.Pkg()), o.Name(), o.Type())
 		l.needs(o.Type())
@@ -278,7 +305,14 @@ func (l *listing) named(o *types.TypeName) {
 func (l *listing) method(of string, m types.Object) {
 	if m.Exported() {
 		l.add("method %s.%s%s", of, m.Name(), strings.TrimPrefix(text(m.Type()), "func"))
-		l.needs(m.Type())
+		l.follow(of, m)
+	}
+}
+
+// follow lists what a function of a package, or a method of a type, needs.
+func (l *listing) follow(of string, function types.Object) {
+	if !slices.Contains(l.opaque, of+"."+function.Name()) {
+		l.needs(function.Type())
 	}
 }
 
