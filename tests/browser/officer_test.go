@@ -79,7 +79,11 @@ func TestAnOfficerDecidesFromTheConsole(t *testing.T) {
 	p.waitText("Accepted.")
 	p.press("Overview")
 	p.waitText("1 retired node")
-	p.checkLacks("carol's node")
+	// The plots begin after half a minute, and rightly have the past of a retired node.
+	plots := regexp.MustCompile(`(?s)\nMetrics\n.*?\nNodes\n`)
+	present := plots.ReplaceAllString(p.text(), "\n")
+	fixture.Contains(t, present, "alice's node")
+	fixture.Equal(t, strings.Contains(present, "carol's node"), false, present)
 	p.press("1 retired node")
 	p.waitText("former member carol's node")
 	p.auditAccessibility("console-retired")
