@@ -16,16 +16,16 @@ var (
 	warnsComment = regexp.MustCompile(`<!-- warns: (.*?) -->`)
 )
 
-// ofABusyMachine are the warnings that only say that a follower, a signature or the loading of a
+// timingWarnings are the warnings that only say that a follower, a signature or the loading of a
 // model is slower than the command.
-var ofABusyMachine = []string{
+var timingWarnings = []string{
 	"has yet to be seen by the followers", "are not signed yet", "warning: still loading",
 }
 
 // unexpectedWarnings returns the warnings in the real output of a step that its page neither
 // prints nor announces.
 func (s Step) unexpectedWarnings(output string) []string {
-	expected := slices.Concat(ofABusyMachine, s.Warnings,
+	expected := slices.Concat(timingWarnings, s.Warnings,
 		warningLine.FindAllString(s.Output, -1))
 	return slices.DeleteFunc(warningLine.FindAllString(output, -1), func(warning string) bool {
 		return slices.ContainsFunc(expected, func(text string) bool {
