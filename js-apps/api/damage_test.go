@@ -120,6 +120,9 @@ func newDamageWorld(t *testing.T) *damageWorld {
 
 // runHostile runs the body of a function, and returns the error with which it ended, or "".
 func (w *damageWorld) runHostile(kind scriptKind, body string, seed int) (end string) {
+	// A module loads under this limit, and a damaged one often uses all of it.
+	defer func(before Limits) { DefaultLimits = before }(DefaultLimits)
+	DefaultLimits.Time = time.Second
 	ctx, tx := w.t.Context(), w.store.Begin()
 	defer tx.Release()
 	h := &Host{Tx: tx, WebGlobals: true, Log: func(level slog.Level, tag, line string) {
