@@ -27,8 +27,7 @@ func (r *Replica) Submit(tx *kv.Tx, o SubmitOptions) (ledger.TxID, error) {
 		return ledger.TxID{}, ErrNoWrites
 	case q.Size > MaxTxBytes:
 		tx.Release()
-		return ledger.TxID{}, fmt.Errorf("%w: %d bytes, at most %d", ErrTooLarge,
-			q.Size, MaxTxBytes)
+		return ledger.TxID{}, fmt.Errorf("%w: at most %d bytes", ErrTooLarge, MaxTxBytes)
 	}
 	slot, id, err := r.sequenceRequest(&q)
 	tx.Release()

@@ -23,6 +23,12 @@ declare namespace concordat {
    */
   function schedule(time: number | Date, path: string, body?: unknown): string;
 
+  /**
+   * `ccf.jsonCompatibleToBuf`, with blanks at the end up to a multiple of `bytes`. The length of
+   * such a row tells nothing of a value that fits. `ccf.bufToJsonCompatible` reads it.
+   */
+  function paddedJson(value: unknown, bytes: number): ArrayBuffer;
+
   namespace jobs {
     interface Job {
       id: string;

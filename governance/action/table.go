@@ -403,6 +403,7 @@ var actionTable = []Action{
 		template:      "Lets the members' followers open no more recovered services.",
 	},
 	setDisclosure, removeDisclosure, setErasure, acceptKeyringLoss,
+	setClosedService, removeClosedService, setReader, removeReader,
 	{
 		Name: "set_follower_keys", Topic: Secrets,
 		About:         "Let followers have keys of their own, so that voting keys can stay offline",

@@ -60,6 +60,8 @@ var (
 	authorities string
 	//go:embed js/erasure.js
 	erasure string
+	//go:embed js/readers.js
+	readers string
 	//go:embed js/roles.js
 	roles string
 )
@@ -82,6 +84,7 @@ func Files() []File {
 		{"former.js", former},
 		{"disclosures.js", disclosures},
 		{"erasure.js", erasure},
+		{"readers.js", readers},
 	}
 }
 
@@ -118,6 +121,7 @@ var addOns = []addOn{
 	{former, []string{"allow_revoked_keys", "record_former_member"}},
 	{disclosures, []string{"set_disclosure", "remove_disclosure"}},
 	{erasure, []string{"set_erasure", "accept_keyring_loss"}},
+	{readers, []string{"set_closed_service", "remove_closed_service", "set_reader", "remove_reader"}},
 }
 
 func (a *addOn) isIncludedIn(constitution string) bool {

@@ -36,6 +36,10 @@ func TestUseFollowsFromTheTables(t *testing.T) {
 		{tables.EndpointsTable, `{"authn_policies":[{"all_of":["jwt","org_cert"]}]}`, "org_cert"},
 		{tables.EndpointsTable, `{"serve_events":"organisation"}`, "serve_events organisation_events"},
 		{tables.EndpointsTable, `{"serve_events":true,"provable":true}`, "provable serve_events provable_events"},
+		{tables.EndpointsTable, `{"confidential":false}`, ""},
+		{tables.EndpointsTable, `{"confidential":null}`, "confidential"},
+		{tables.BuiltinAppTable, `{"name":"ledger","settings":{"confidential":true}}`, "builtin_app confidential"},
+		{tables.ClosedServiceTable, `{}`, "closed_service"},
 		{tables.UsersAccounts, `id`, "renew_user"},
 	} {
 		tx := begin(t)
@@ -72,6 +76,7 @@ func TestWhichNodeGetsASeat(t *testing.T) {
 	for _, c := range []struct{ endpoint, seated, joiner, want string }{
 		{`{}`, "new", "unknown", ""},
 		{signed, "new", "new", ""},
+		{`{"confidential":true}`, "new", Release4, "lacks confidential (since 0.6.0)"},
 		{signed, "new", Release4, `"0.4.0", lacks signed_target (since 0.5.0)`},
 		{provable, "new", Release4, ""},
 		{provable, "new", Release3, "lacks provable"},

@@ -68,6 +68,9 @@ var all = []Feature{
 	{"time_zones", "0.5.0", usesTimeZones},
 	{"erasure", "0.5.0", hasErasureRule},
 	{"concordat.erasure", "0.5.0", rowContains(tables.ModulesTable, "concordat.erasure")},
+	{"confidential", "0.6.0", func(tx *kv.Tx) bool { return tables.ReadPadding(tx).IsSet() }},
+	{"concordat.paddedJson", "0.6.0", rowContains(tables.ModulesTable, "concordat.paddedJson")},
+	{"closed_service", "0.6.0", hasRows(tables.ClosedServiceTable)},
 }
 
 // Used returns the names of the features that a state uses.

@@ -19,7 +19,7 @@ var voteOnlyTables = []string{
 	tables.JWTIssuersTable, tables.CertificateRenewal, tables.ModelsTable, tables.RootRecording,
 	tables.NodesReplacement, tables.RecoveryApproval, tables.AuthorityRequestTable,
 	tables.BuiltinAppTable, tables.AuthorityOverlapTable, tables.FollowerKeyRuleTable,
-	tables.DisclosuresTable,
+	tables.DisclosuresTable, tables.ClosedServiceTable, tables.ReadersTable,
 }
 
 // voteOrRecoveryTables are the tables that the entry that recovers a service may write too.

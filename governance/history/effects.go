@@ -70,6 +70,8 @@ var effectDescribers = []struct {
 	{tables.RecoveryApproval, singleRowDescriber("rule for recoveries that followers approve")},
 	{tables.AuthorityOverlapTable, singleRowDescriber("overlap of certificate authorities")},
 	{tables.FollowerKeyRuleTable, singleRowDescriber("rule for the keys of followers")},
+	{tables.ClosedServiceTable, singleRowDescriber("rule that closes the service to strangers")},
+	{tables.ReadersTable, namedRowDescriber("reader", false)},
 	{tables.AuthorityRequestTable, singleRowDescriber("request for a certificate authority")},
 	{tables.BuiltinAppTable, (*entryCheck).describeBuiltinApp},
 	{tables.EndpointsTable, namedRowDescriber("endpoint", false)},

@@ -167,6 +167,8 @@ func (c *stateComparison) runChecks() []Warning {
 	c.checkPlatforms()
 	c.checkLeaversCallers()
 	c.checkEndpoints()
+	c.checkPadding()
+	c.checkClosed()
 	c.checkJobs()
 	c.checkErasure()
 	c.checkBuiltinApp()

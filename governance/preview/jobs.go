@@ -66,7 +66,11 @@ func (c *stateComparison) checkJobs() {
 	if len(lost) == 0 {
 		return
 	}
-	paths, isWhole := c.listJobPaths()
+	var paths []string
+	isWhole := false
+	if !c.paddingBefore().IsSet() { // otherwise it is a secret whether a job waits
+		paths, isWhole = c.listJobPaths()
+	}
 	for _, route := range lost {
 		// As in the router, the rest of a template is a regular expression.
 		pattern, err := regexp.Compile("^(?:" + pathParameter.ReplaceAllString(route, "[^/]+") + ")$")

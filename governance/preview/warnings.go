@@ -286,6 +286,7 @@ func (r *dryRun) checkCertificates(after *stateSummary) {
 		}
 	}
 	r.checkRenewedUsers()
+	r.checkCoveredUsers()
 }
 
 // checkRenewedUsers warns of a renewal that locks its user out.

@@ -67,6 +67,8 @@ var All = []Table{
 	jsonCell[BuiltinApp](BuiltinAppTable, Script),
 	jsonCell[ApprovalRule](RecoveryApproval, Script),
 	jsonCell[FollowerKeyRule](FollowerKeyRuleTable, Script),
+	jsonCell[ClosedServiceRule](ClosedServiceTable, Script),
+	jsonTable[Reader](ReadersTable, Script),
 	jsonTable[VacantSeat](VacantSeatsTable, Script),
 	rawTable(ReservedSeatsTable),
 	jsonTable[organisation.Former](FormerMembersTable, Script),

@@ -90,6 +90,9 @@ type Host struct {
 	Log func(level slog.Level, tag, msg string)
 	// OmitRequestLines leaves out the line after each request, whatever the script asks for.
 	OmitRequestLines bool
+	// OnApplyWrites, if set, is told of ccf.rpc.setApplyWrites at once: the call may end without a
+	// Response.
+	OnApplyWrites func(apply bool)
 	// WarnsOfIgnored logs the locales and options that the web globals cannot honour. It is for
 	// development, since those may be private.
 	WarnsOfIgnored bool

@@ -62,7 +62,7 @@ func TestIndexOfAnEndpoint(t *testing.T) {
 	apps := api.NewTestApps(t)
 	for expr, want := range map[string]string{
 		`concordat.index.getSeqnos("records", ccf.strToBuf("key"), 7, 9)`:                              `{"seqnos":[7,3,1099511627776],"through":8}`,
-		`Object.keys(concordat).join() + Object.keys(concordat.index).join()`:                          "index,erasure,events,jobs,kv,node,now,schedulegetSeqnos,getLastSeqno",
+		`Object.keys(concordat).join() + Object.keys(concordat.index).join()`:                          "index,erasure,events,jobs,kv,node,now,schedule,paddedJsongetSeqnos,getLastSeqno",
 		`concordat.index.getSeqnos("records", ccf.strToBuf("key"), 7, 9, 2)`:                           `{"seqnos":[7,3,1099511627776],"through":6}`,
 		`[3, 9, 100].map((s) => concordat.index.getLastSeqno("records", ccf.strToBuf("key"), s))`:      "[0,6,null]",
 		`concordat.index.getLastSeqno("other", ccf.strToBuf("key"), 9)`:                                "InternalError: Failed to look up the index: other is not among",

@@ -36,7 +36,7 @@ func TestModelsOfAnEndpoint(t *testing.T) {
 	for _, reuse := range []*string{nil, &key} {
 		for expr, want := range map[string]string{
 			`concordat.models.infer("echo", {inputs: [1]})`:                        `{"inputs":[1]}`,
-			`Object.keys(concordat).join()`:                                        "models,erasure,events,jobs,kv,node,now,schedule",
+			`Object.keys(concordat).join()`:                                        "models,erasure,events,jobs,kv,node,now,schedule,paddedJson",
 			`concordat.models.infer("wrong", {})`:                                  "TypeError: Failed to infer: want x",
 			`concordat.models.infer("busy", {})`:                                   "InternalError: Failed to infer: busy",
 			`concordat.models.infer("echo")`:                                       "TypeError: Passed 1 arguments, but expected 2",
@@ -45,7 +45,7 @@ func TestModelsOfAnEndpoint(t *testing.T) {
 			fixture.Equal(t, run(t, apps, "lookup", expr, &api.Host{Models: models}, reuse), want, expr)
 		}
 		for want, h := range map[string]*api.Host{
-			"index,erasure,events,jobs,kv,node,now,schedule": {Index: fakeIndex{}}, "index,models,erasure,events,jobs,kv,node,now,schedule": {
+			"index,erasure,events,jobs,kv,node,now,schedule,paddedJson": {Index: fakeIndex{}}, "index,models,erasure,events,jobs,kv,node,now,schedule,paddedJson": {
 				Index: fakeIndex{}, Models: models,
 			},
 		} {

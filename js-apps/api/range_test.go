@@ -210,9 +210,9 @@ func TestAnApplicationKeepsItsOwnGlobal(t *testing.T) {
 		`if (!("concordat" in globalThis)) globalThis.concordat = {own: 1}`:       "own",
 		`if (typeof concordat === "undefined") globalThis.concordat = {own: 1}`:   "own",
 		`import "./lib.js"; globalThis.concordat ??= {}`:                          "lib",
-		`const c = globalThis.concordat.kv; globalThis.concordat === c`:           "erasure,events,jobs,kv,node,now,schedule",
-		`globalThis.concordats = 1; globalThis.concordat?.kv; concordat.kv.x = 1`: "erasure,events,jobs,kv,node,now,schedule",
-		`if (typeof concordat === "object") concordat.node.getPeerCertificate()`:  "erasure,events,jobs,kv,node,now,schedule",
+		`const c = globalThis.concordat.kv; globalThis.concordat === c`:           "erasure,events,jobs,kv,node,now,schedule,paddedJson",
+		`globalThis.concordats = 1; globalThis.concordat?.kv; concordat.kv.x = 1`: "erasure,events,jobs,kv,node,now,schedule,paddedJson",
+		`if (typeof concordat === "object") concordat.node.getPeerCertificate()`:  "erasure,events,jobs,kv,node,now,schedule,paddedJson",
 	} {
 		// The clock makes each call load the modules again, from their bytecode.
 		apps, app := api.NewTestApps(t), api.Sources{

@@ -35,7 +35,11 @@ func requireRPCArg(f runtime.HostFunc) runtime.HostFunc {
 
 func setApplyWrites(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
 	apply := i.ToBool(args[0])
-	owningInterpreter(i).call.applyWrites = &apply
+	c := owningInterpreter(i).call
+	c.applyWrites = &apply
+	if c.host.OnApplyWrites != nil {
+		c.host.OnApplyWrites(apply)
+	}
 	return runtime.Undefined
 }
 
@@ -167,6 +171,7 @@ func (it *interpreter) installConcordatGlobal(features concordatFeatures) bool {
 		i.Set(concordat, nameKV, newFunctionObject(i, rangeFunctions)) &&
 		i.Set(concordat, nameNode, newFunctionObject(i, selfFunctions)) &&
 		installFunctions(i, concordat, timeFunctions) &&
+		installFunctions(i, concordat, paddingFunctions) &&
 		i.Set(global, nameConcordat, concordat)
 }
 

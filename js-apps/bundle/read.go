@@ -157,7 +157,7 @@ func normalizeAndValidate(b *Bundle) (*Bundle, error) {
 	if err := validateBundle(b); err != nil {
 		return nil, err
 	}
-	b.Metadata = SpreadWebGlobals(b.Metadata)
+	b.Metadata = SpreadSettings(b.Metadata)
 	if err := compileModules(b.WithoutSourceMaps().Modules); err != nil {
 		return nil, err
 	}

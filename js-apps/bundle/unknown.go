@@ -6,13 +6,14 @@ import (
 	"strings"
 
 	"concordat/ledger/base/jsondoc"
+	"concordat/ledger/padding"
 )
 
 // Properties of the objects in app.json, besides those of propertyRules.
 var (
 	parsedProperties = []string{
 		"idempotency_key", "indexed_maps", "models", "provable", "receipt_format", "respond_after",
-		"recurring",
+		"recurring", padding.Property,
 	}
 	// What is below an operation is OpenAPI's, and has names of the application's choice.
 	operationProperties = []string{

@@ -10,6 +10,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"concordat/ledger/base/jsondoc"
+	"concordat/ledger/padding"
 )
 
 // Allowed values of properties.
@@ -45,6 +48,10 @@ func validateBundle(b *Bundle) error {
 	if metadata.WebGlobals != nil && !isBool(metadata.WebGlobals) {
 		return fmt.Errorf("%s: web_globals must be true or false", metadataFile)
 	}
+	sizes, err := padding.Read(b.Metadata)
+	if err != nil {
+		return withFileName(metadataFile, err)
+	}
 	if name := findDuplicateMember(b.Metadata); name != "" {
 		return fmt.Errorf("%s: %s appears twice in one object: only the last would count",
 			metadataFile, name)
@@ -69,12 +76,25 @@ func validateBundle(b *Bundle) error {
 			if _, err := ParseRecurring(verb, route, metadata.Endpoints[route][verb]); err != nil {
 				return fmt.Errorf("%s: %w", where, err)
 			}
+			if err := validatePadding(metadata.Endpoints[route][verb], sizes); err != nil {
+				return fmt.Errorf("%s: %w", where, err)
+			}
 			if err := validateEndpoint(metadata.Endpoints[route][verb], names); err != nil {
 				return fmt.Errorf("%s: %w", where, err)
 			}
 		}
 	}
 	return nil
+}
+
+// validatePadding refuses an endpoint that would be an exception from the application's setting.
+func validatePadding(endpoint json.RawMessage, ofApp padding.Sizes) error {
+	own, err := padding.Read(endpoint)
+	doc, _ := jsondoc.Parse(endpoint) // it was read from JSON
+	if _, has := doc.Lookup(padding.Property); err == nil && has && ofApp.IsSet() && own != ofApp {
+		return errors.New("confidential holds for the whole app: remove it from this endpoint")
+	}
+	return err
 }
 
 func validateModules(modules []Module) (map[string]bool, error) {

@@ -5,8 +5,6 @@ import (
 	"regexp"
 	"strings"
 	"sync"
-
-	"concordat/ledger/base/jsondoc"
 )
 
 // webGlobalUse finds code that needs a web global. Libraries often catch the ReferenceError, as zod
@@ -60,33 +58,4 @@ func (l *exportLoader) adviseWebGlobals(h handlerRef) string {
 		}
 	}
 	return ""
-}
-
-const webGlobalsProperty = "web_globals"
-
-// SpreadWebGlobals moves web_globals from the top level of an app.json into each endpoint that does
-// not have it, since a service stores only endpoints. Any other text is returned as it is.
-func SpreadWebGlobals(metadata []byte) []byte {
-	doc, _ := jsondoc.Parse(metadata) // a text that is not JSON has no properties
-	choice := jsondoc.Member{Name: webGlobalsProperty, Value: doc.Get(webGlobalsProperty)}
-	if !isBool(choice.Value.Append(nil)) {
-		return metadata
-	}
-	for _, route := range doc.Get("endpoints").Members() {
-		verbs := route.Value.Members()
-		for k, verb := range verbs {
-			_, has := verb.Value.Lookup(choice.Name)
-			if !has && verb.Value.Kind() == jsondoc.Object {
-				members := append([]jsondoc.Member{choice}, verb.Value.Members()...)
-				verbs[k].Value = jsondoc.NewObject(members...)
-			}
-		}
-	}
-	var rest []jsondoc.Member
-	for _, m := range doc.Members() {
-		if m.Name != choice.Name {
-			rest = append(rest, m)
-		}
-	}
-	return jsondoc.NewObject(rest...).Append(nil)
 }

@@ -9,6 +9,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/keys"
+	"concordat/ledger/padding"
 	"concordat/ledger/secret"
 	"concordat/ledger/share"
 )
@@ -68,7 +69,8 @@ var ErrNoSecret = errors.New("the ledger secret of this entry is not at hand")
 // whether the entry is the one that was signed.
 func (r *Report) Open(e *ledger.Entry) (ledger.WriteSet, error) { return r.secrets.openEntry(e) }
 
-// openEntry decrypts the private domain of an entry, without the key of an authority. s may be nil.
+// openEntry decrypts the private domain of an entry, without padding and the key of an authority.
+// s may be nil.
 func (s *secretChain) openEntry(e *ledger.Entry) (ledger.WriteSet, error) {
 	if len(e.Sealed) == 0 {
 		return nil, nil
@@ -77,7 +79,7 @@ func (s *secretChain) openEntry(e *ledger.Entry) (ledger.WriteSet, error) {
 		return nil, ErrNoSecret
 	}
 	ws, err := s.secretAt(e.Seqno).Open(e)
-	return withoutServiceKeys(ws), err
+	return padding.Strip(withoutServiceKeys(ws)), err
 }
 
 // Secrets are the ledger secrets that recovery keys restore at a Point. They do not change, and any

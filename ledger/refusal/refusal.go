@@ -37,3 +37,6 @@ var ErrNotSent = errors.New("the other node could not be reached")
 
 // ErrTooLargeToForward means that a request does not fit the channel from a backup to the primary.
 var ErrTooLargeToForward = errors.New("the request is too large to be forwarded")
+
+// CodeServiceClosed is the code and the challenge of the 401 that asks for the key of a reader.
+const CodeServiceClosed = "ServiceClosed"

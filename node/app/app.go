@@ -27,6 +27,7 @@ import (
 	"os"
 
 	"concordat/ledger"
+	"concordat/ledger/padding"
 	"concordat/node/endpoints/native"
 	"concordat/node/http/frontend"
 )
@@ -61,6 +62,7 @@ type App struct {
 	dynamic       frontend.Dynamic
 	genesisClaims func(constitution string) ledger.Digest
 	style         *frontend.Style
+	padding       padding.Sizes
 	errs          []error
 }
 
@@ -116,7 +118,7 @@ func (a *App) compileEndpoints() (*native.App, error) {
 			a.errs = append(a.errs, fmt.Errorf("endpoint %s %s: %w", e.method, e.path, err))
 			continue
 		}
-		f.Style = a.style
+		f.Style, f.Padding = a.style, a.padding
 		out.Endpoints = append(out.Endpoints, f)
 	}
 	return out, errors.Join(a.errs...)

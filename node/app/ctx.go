@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
+	"log/slog"
 	"net/http"
 
 	"concordat/ledger"
@@ -251,6 +252,9 @@ func (c *Ctx) endpointName() string { return c.endpoint.method + " " + c.endpoin
 // committed or rolled back.
 func (c *Ctx) startCommitWaiter(id ledger.TxID) {
 	l, log, functions, endpointName := c.fc.Ledger(), c.host.Log, c.onCommit, c.endpointName()
+	if !c.fc.MayLog() {
+		log = slog.New(slog.DiscardHandler)
+	}
 	go func() { // ends when the result is final, or the ledger stops
 		defer c.releasePostSequenceTx()
 		err := l.WaitCommitted(context.Background(), id)

@@ -130,6 +130,9 @@ func (s Settings) newClient(o Options) (*Client, error) {
 		}
 		c.transport.DialTLSContext = d.dial
 	}
+	if o.Identity == nil {
+		s.addReaders(c, o)
+	}
 	return c, nil
 }
 

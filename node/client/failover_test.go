@@ -11,10 +11,10 @@ import (
 func TestAWaitOutlastsAFailover(t *testing.T) {
 	s, id := newTestService(t), ledger.TxID{View: 2, Seqno: 9}
 	for _, failure := range []http.HandlerFunc{
-		refusal(503, "RequestAlreadyForwarded", "RPC was already forwarded."),
-		refusal(503, "InternalError", "RPC could not be forwarded to unknown primary."),
-		refusal(503, "PrimaryNotFound", ""),
-		refusal(500, "SessionConsistencyLost", ""),
+		refusalBody(503, "RequestAlreadyForwarded", "RPC was already forwarded."),
+		refusalBody(503, "InternalError", "RPC could not be forwarded to unknown primary."),
+		refusalBody(503, "PrimaryNotFound", ""),
+		refusalBody(500, "SessionConsistencyLost", ""),
 		respond(504, "no response"),
 	} {
 		url, _ := s.node(failure, respond(200, `{"status":"Committed"}`), failure, respond(200, "{}"))
@@ -27,7 +27,7 @@ func TestAWaitOutlastsAFailover(t *testing.T) {
 func TestAWaitEndsWithAnyOtherFailure(t *testing.T) {
 	s, id := newTestService(t), ledger.TxID{View: 2, Seqno: 9}
 	for _, failure := range []http.HandlerFunc{
-		respond(503, ""), refusal(500, "InternalError", ""), refusal(404, "ResourceNotFound", ""),
+		respond(503, ""), refusalBody(500, "InternalError", ""), refusalBody(404, "ResourceNotFound", ""),
 	} {
 		url, _ := s.node(failure, respond(200, `{"status":"Committed"}`))
 		if s.client(0, url).WaitCommitted(t.Context(), id) == nil {

@@ -63,3 +63,18 @@ func (k vaultKey) Sign(_ io.Reader, digest []byte, _ crypto.SignerOpts) ([]byte,
 	}
 	return nil, errors.New("the signer's key is not that of the certificate")
 }
+
+// Identity returns the member's client certificate. ctx is as in VaultIdentity.
+func (m *Member) Identity(ctx context.Context) (*tls.Certificate, error) {
+	switch {
+	case !m.Signs():
+		return nil, errors.New("the member has neither a key nor a signer")
+	case m.key == nil:
+		return VaultIdentity(ctx, m.Cert, m.signer)
+	}
+	key, err := m.key.PEM()
+	if err != nil {
+		return nil, err
+	}
+	return Identity(m.Cert, key)
+}

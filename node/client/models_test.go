@@ -27,15 +27,15 @@ func TestAnUploadFollowsTheService(t *testing.T) {
 			state("receiving", 96), state("checking", 4096), state("copying", 4096), ready,
 		}, "96+4000", nil},
 		"smaller parts": {[]http.HandlerFunc{
-			waiting, refusal(413, "RequestBodyTooLarge", ""), waiting, state("receiving", 2048), ready,
+			waiting, refusalBody(413, "RequestBodyTooLarge", ""), waiting, state("receiving", 2048), ready,
 		}, "0+4096 0+2048 2048+2048", nil},
 		"an election": {[]http.HandlerFunc{
-			state("receiving", 96), refusal(409, "UploadOffsetMismatch", ""), waiting, ready,
+			state("receiving", 96), refusalBody(409, "UploadOffsetMismatch", ""), waiting, ready,
 		}, "96+4000 0+4096", nil},
 		"an old refusal": {[]http.HandlerFunc{state("refused", 0), ready}, "0+4096", nil},
 		"a refusal":      {[]http.HandlerFunc{waiting, state("refused", 0)}, "0+4096", ErrModelRefused},
 		"a full disk": {[]http.HandlerFunc{
-			waiting, refusal(507, "InsufficientStorage", "make room"),
+			waiting, refusalBody(507, "InsufficientStorage", "make room"),
 		}, "0+4096", "make room"},
 		"a short file": {[]http.HandlerFunc{waiting, state("receiving", 4096)}, "0+4096", "a larger one"},
 		"nothing is kept": {

@@ -65,7 +65,7 @@ func respond(status int, body string) http.HandlerFunc {
 	}
 }
 
-func refusal(status int, code, message string) http.HandlerFunc {
+func refusalBody(status int, code, message string) http.HandlerFunc {
 	return respond(status, fmt.Sprintf(`{"error":{"code":%q,"message":%q}}`, code, message))
 }
 
@@ -144,7 +144,7 @@ func TestWritesRunOnce(t *testing.T) {
 	s := newTestService(t)
 	for what, lost := range map[string]http.HandlerFunc{
 		"no answer": hangUp, "504": respond(504, "late"),
-		"503": refusal(503, "InternalError", "something else"),
+		"503": refusalBody(503, "InternalError", "something else"),
 	} {
 		first, asked := s.node(lost, respond(200, "again"))
 		other, others := s.node(respond(200, "other"))
@@ -163,9 +163,9 @@ func TestWritesRunOnce(t *testing.T) {
 func TestUnexecutedRequestsAreRetried(t *testing.T) {
 	s := newTestService(t)
 	for _, r := range []http.HandlerFunc{
-		refusal(503, "PrimaryNotFound", ""), refusal(503, "TransactionReplicationFailed", ""),
-		refusal(500, "SessionConsistencyLost", ""),
-		refusal(503, "InternalError", "RPC could not be forwarded to unknown primary."),
+		refusalBody(503, "PrimaryNotFound", ""), refusalBody(503, "TransactionReplicationFailed", ""),
+		refusalBody(500, "SessionConsistencyLost", ""),
+		refusalBody(503, "InternalError", "RPC could not be forwarded to unknown primary."),
 	} {
 		node, asked := s.node(r, r, respond(200, "done"))
 		if got := do(t, s.client(longRetryTimeout, node), "POST"); got != "200 done" ||
@@ -186,7 +186,7 @@ func TestUnexecutedRequestsAreRetried(t *testing.T) {
 	}
 	named, asked := s.node(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(TxIDHeader, "2.7")
-		refusal(503, "TransactionReplicationFailed", "")(w, r)
+		refusalBody(503, "TransactionReplicationFailed", "")(w, r)
 	})
 	if got := do(t, s.client(longRetryTimeout, named), "POST"); !strings.HasPrefix(got, "503") ||
 		asked.Load() != 1 {
@@ -194,7 +194,7 @@ func TestUnexecutedRequestsAreRetried(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	never, _ := s.node(refusal(503, "PrimaryNotFound", ""))
+	never, _ := s.node(refusalBody(503, "PrimaryNotFound", ""))
 	if a, err := s.client(longRetryTimeout, never).Do(ctx, "POST", "/", nil, nil); err == nil &&
 		a.Status != 503 {
 		t.Errorf("got %+v", a)
@@ -212,7 +212,7 @@ func TestProposalIsSignedAgainWithServiceTime(t *testing.T) {
 	m := fixture.Must(NewMember(cert, pem))(t)
 	for ahead, want := range map[time.Duration]int64{time.Hour: 2, 48 * time.Hour: 1} {
 		theirs := time.Now().Add(ahead).Unix()
-		node, asked := s.node(refusal(400, "ProposalCreatedTooLongAgo",
+		node, asked := s.node(refusalBody(400, "ProposalCreatedTooLongAgo",
 			fmt.Sprintf("Proposal created too long ago, created_at must be greater than %d",
 				theirs)),
 			func(w http.ResponseWriter, r *http.Request) {
@@ -237,14 +237,14 @@ func TestTheHeaderDecidesWhetherAWriteIsSentAgain(t *testing.T) {
 		txID     string
 		asked    int64
 	}{
-		"any text":              {refusal(503, "InternalError", "new words"), "", 2},
+		"any text":              {refusalBody(503, "InternalError", "new words"), "", 2},
 		"an application's form": {respond(503, "\xa0"), "", 2},
-		"an election":           {refusal(500, "SessionConsistencyLost", ""), "", 2},
-		"forged on an old node": {refusal(503, "InternalError", ""), "2.7", 1},
-		"the caller's mistake":  {refusal(401, "InvalidAuthenticationInfo", ""), "", 1},
-		"a broken endpoint":     {refusal(500, "InternalError", ""), "", 1},
+		"an election":           {refusalBody(500, "SessionConsistencyLost", ""), "", 2},
+		"forged on an old node": {refusalBody(503, "InternalError", ""), "2.7", 1},
+		"the caller's mistake":  {refusalBody(401, "InvalidAuthenticationInfo", ""), "", 1},
+		"a broken endpoint":     {refusalBody(500, "InternalError", ""), "", 1},
 		"the wrong interface":   {respond(503, ""), "", 1},
-		"missing nodes":         {refusal(503, "ReconfigurationRefused", ""), "", 1},
+		"missing nodes":         {refusalBody(503, "ReconfigurationRefused", ""), "", 1},
 	} {
 		node, asked := s.node(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("x-concordat-executed", "no")
@@ -260,7 +260,7 @@ func TestARetiredNodeIsPassedOverWithoutRetries(t *testing.T) {
 	s := newTestService(t)
 	retired, asked := s.node(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("x-concordat-retired", "true")
-		refusal(http.StatusServiceUnavailable, "PrimaryNotFound", "retired")(w, r)
+		refusalBody(http.StatusServiceUnavailable, "PrimaryNotFound", "retired")(w, r)
 	})
 	live, _ := s.node(respond(http.StatusOK, "new"))
 	c := s.client(0, retired, live)

@@ -17,7 +17,7 @@ import (
 
 func TestAProgramBringsItsProxyAndItsTLS(t *testing.T) {
 	s, other := newTestService(t), newTestService(t)
-	node, _ := s.node(refusal(200, "", ""))
+	node, _ := s.node(refusalBody(200, "", ""))
 	var tunnels atomic.Int32
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		tunnels.Add(1)

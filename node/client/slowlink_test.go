@@ -57,7 +57,7 @@ func (r thinReader) Read(p []byte) (int, error) {
 func clientOver(t *testing.T, link http.RoundTripper, o Options) *Client {
 	o.URL, o.ServiceCert = "https://a.invalid", newTestService(t).PEM
 	c := fixture.Must(New(o))(t)
-	c.http.Transport.(*silence.Transport).Base = link
+	c.http.Transport.(*readerTransport).base.(*silence.Transport).Base = link
 	return c
 }
 

@@ -54,7 +54,7 @@ func (m mockNodes) RoundTrip(r *http.Request) (*http.Response, error) {
 		w.WriteHeader(cmp.Or(a.Status, http.StatusOK))
 		w.WriteString(a.Body)
 	} else {
-		refusal(a.Status, a.Code, a.Message)(w, r)
+		refusalBody(a.Status, a.Code, a.Message)(w, r)
 	}
 	return w.Result(), nil
 }
@@ -130,7 +130,7 @@ func tempFile(t *testing.T, content []byte) string {
 func TestNodesThatAreDownOrForeignCauseNoDoubt(t *testing.T) {
 	s := newTestService(t)
 	foreign, askedForeign := newTestService(t).node(hangUp)
-	own, _ := s.node(refusal(409, "InsufficientFunds", ""))
+	own, _ := s.node(refusalBody(409, "InsufficientFunds", ""))
 	c := fixture.Must(Connect([]string{s.deadAddress(), foreign, own}, tempFile(t, s.PEM),
 		Token("secret")))(t)
 	_, err := c.Submit(t.Context(), "POST", "/app/pay", nil)
@@ -142,7 +142,7 @@ func TestNodesThatAreDownOrForeignCauseNoDoubt(t *testing.T) {
 // net/http must not resend on its own when a reused connection breaks.
 func TestEveryLostAttemptIsSeen(t *testing.T) {
 	s := newTestService(t)
-	url, _ := s.node(refusal(200, "", ""), hangUp, refusal(401, "InvalidAuthenticationInfo", ""))
+	url, _ := s.node(refusalBody(200, "", ""), hangUp, refusalBody(401, "InvalidAuthenticationInfo", ""))
 	c := s.client(0, url)
 	fixture.Must(c.Read(t.Context(), "/app/balance"))(t)
 	_, err := c.Submit(t.Context(), "POST", "/app/pay", 1, WithHeader("Idempotency-Key", "k"))
@@ -317,7 +317,7 @@ func TestAProfileGivesAddressesAndTrust(t *testing.T) {
 
 	s, store := newTestService(t), profile.UserStore(os.Getenv)
 	seed := s.deadAddress()
-	moved, _ := s.node(refusal(200, "", ""))
+	moved, _ := s.node(refusalBody(200, "", ""))
 	fixture.Check(t, store.Save(&profile.Profile{
 		Name: "bank", URLs: []string{seed}, ServiceCert: tempFile(t, s.PEM), MemberKey: "unread",
 	}))

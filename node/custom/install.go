@@ -106,7 +106,7 @@ func (b *Bundle) spreadWebGlobals(body []byte) error {
 	if err := json.Unmarshal(body, &raw); err != nil {
 		return err
 	}
-	return json.Unmarshal(bundle.SpreadWebGlobals(raw.Metadata), &b.Metadata)
+	return json.Unmarshal(bundle.SpreadSettings(raw.Metadata), &b.Metadata)
 }
 
 // parseBundle reads a bundle and converts names to their stored form: methods in capitals, modules

@@ -13,6 +13,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/kv"
+	"concordat/ledger/padding"
 	"concordat/node/endpoints/native"
 	"concordat/node/endpoints/operator"
 	"concordat/node/http/frontend"
@@ -135,10 +136,33 @@ func (b *builtinSwitch) build(voted tables.BuiltinApp) (*native.App, error) {
 		return nil, err
 	}
 	host := b.host
-	if host.Settings, err = offered.ParseSettings(voted.Settings); err != nil {
+	var sizes padding.Sizes
+	if host.Settings, sizes, err = parseSettings(offered, voted.Settings); err != nil {
 		return nil, err
 	}
-	return offered.Build(host)
+	app, err := offered.Build(host)
+	if err != nil {
+		return nil, err
+	}
+	for i := range app.Endpoints {
+		app.Endpoints[i].Padding = app.Endpoints[i].Padding.Max(sizes)
+	}
+	return app, nil
+}
+
+// parseSettings takes out the setting that all applications have, and lets one parse the others.
+func parseSettings(app *native.Builtin, text []byte) (any, padding.Sizes, error) {
+	sizes, err := padding.Read(text)
+	if err != nil {
+		return nil, sizes, err
+	}
+	doc, _ := jsondoc.Parse(text) // the application refuses a text that is not JSON
+	if _, found := doc.Lookup(padding.Property); found {
+		text = jsondoc.NewObject(slices.DeleteFunc(doc.Members(),
+			func(m jsondoc.Member) bool { return m.Name == padding.Property })...).Append(nil)
+	}
+	settings, err := app.ParseSettings(text)
+	return settings, sizes, err
 }
 
 // validate is governance.Engine.ValidateBuiltin.
@@ -151,7 +175,7 @@ func (b *builtinSwitch) validate(voted tables.BuiltinApp) error {
 		return errors.New("its receipts need an issuer and a subject, which this service lacks: " +
 			"found a service with command.start.cose_signatures")
 	}
-	settings, err := offered.ParseSettings(voted.Settings)
+	settings, _, err := parseSettings(offered, voted.Settings)
 	if err == nil && offered.LoadScripts != nil {
 		err = offered.LoadScripts(settings)
 	}

@@ -9,6 +9,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/cose"
 	"concordat/ledger/keys"
+	"concordat/ledger/padding"
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
 	"concordat/node/archive"
@@ -269,7 +270,7 @@ func (r *Reader) openEntry(raw []byte, seqno ledger.Seqno) (*Transaction, error)
 		return nil, err
 	}
 	return &Transaction{
-		ID: e.ID(), Entry: e, Writes: writes,
+		ID: e.ID(), Entry: e, Writes: padding.Strip(writes),
 		Nonce:        s.CommitNonce(e.ID()),
 		chargedBytes: 2 * len(e.Raw),
 		IsSig:        receipt.IsSignature(e.Public.Writes),

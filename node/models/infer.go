@@ -161,7 +161,7 @@ func (k *requestInferences) cacheResult(q resultKey, r inferenceResult) {
 // runModel runs a model, and calls finish within its slot. It stops when the client hangs up.
 func (s *Service) runModel(ctx context.Context, c *frontend.Context, v *Version,
 	r *protocol.Request, finish func(inferenceResult) error) error {
-	ctx, stop := c.Session.UntilHangup(ctx)
+	ctx, stop := c.UntilHangup(ctx)
 	defer stop()
 	err := s.Store.RunJob(ctx, v, Job{
 		Caller: c.Caller, Inputs: r.Inputs, Outputs: r.Wanted(),

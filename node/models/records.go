@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"concordat/js-apps/onnx/protocol"
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
+	"concordat/ledger/padding"
 	"concordat/node/history"
 	"concordat/node/http/frontend"
 )
@@ -117,6 +119,9 @@ func (k *requestInferences) recordInference(c *frontend.Context, v *Version,
 	if err != nil {
 		return err
 	}
+	if c.IsConfidential() {
+		text = padCaller(text, identifyCaller(c.Caller))
+	}
 	size := int64(len(text))
 	if v.Record == tables.RecordTensors {
 		size += e.paddedSize()
@@ -135,6 +140,13 @@ func (k *requestInferences) recordInference(c *frontend.Context, v *Version,
 	k.rows[key], k.claims = appendListItem(k.rows[key], text), append(k.claims, digest)
 	c.WriteLast(func() { k.writeRecords(c) })
 	return nil
+}
+
+// padCaller adds blanks to a record, as if its caller had a fixed length.
+func padCaller(record []byte, caller callerID) []byte {
+	text, _ := json.Marshal(caller) // three texts
+	blanks := padding.JSON(text, padding.CallerBytes)[len(text):]
+	return slices.Insert(record, len(record)-1, blanks...)
 }
 
 // appendListItem appends to a JSON list that is not closed yet. nil is the empty list.

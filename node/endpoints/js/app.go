@@ -19,6 +19,7 @@ import (
 	"concordat/js-apps/api"
 	"concordat/ledger"
 	"concordat/ledger/kv"
+	"concordat/ledger/padding"
 	"concordat/node/endpoints/native"
 	"concordat/node/http/frontend"
 	"concordat/node/metrics"
@@ -129,8 +130,11 @@ func (a *App) loadRoutes(tx *kv.Tx, others func() []frontend.Endpoint) *frontend
 		return cached.routes
 	}
 	var list []frontend.Endpoint
+	var sizes padding.Sizes
 	rawQuery := tx.Map(a.cfg.Tables.Flush).Has(rawQueryKey)
 	m.ForEach(func(k, v []byte) bool {
+		own, _ := padding.Read(v) // a malformed setting counts as true
+		sizes = sizes.Max(own)
 		if e, ok := a.parseEndpoint(string(k), bytes.Clone(v)); ok {
 			if m, ok := e.Data.(*endpointMetadata); ok {
 				m.chooseQueryForm(rawQuery)
@@ -139,6 +143,9 @@ func (a *App) loadRoutes(tx *kv.Tx, others func() []frontend.Endpoint) *frontend
 		}
 		return true
 	})
+	for i := range list { // one endpoint could give away what the others hide
+		list[i].Padding = sizes
+	}
 	r := frontend.NewRoutes("app", list)
 	if over := others(); len(over) > 0 {
 		r = frontend.NewRoutes("app", over).Over(r)

@@ -56,6 +56,12 @@ func (a *App) callHandler(c *frontend.Context, h *api.Host) error {
 	a.provideForEndpoint(h, m, c)
 	h.Time, h.Log, h.OmitRequestLines = c, a.logScriptLine, a.cfg.OmitRequestLines
 	h.Events, h.Erasure = c, c
+	if !c.MayLog() {
+		h.Log, h.OmitRequestLines = nil, true
+	}
+	if c.IsConfidential() {
+		h.OnApplyWrites = c.SetApplyWrites
+	}
 	e := api.Endpoint{
 		Module: m.Module, Function: m.Function, Method: c.Req.Method, Route: c.Endpoint.FullPath(),
 		ReuseKey: m.reuseKey(),
@@ -74,7 +80,9 @@ func (a *App) callHandler(c *frontend.Context, h *api.Host) error {
 	if err != nil {
 		return err
 	}
-	a.cfg.Scripts.Add(r.Duration, r.Error != nil)
+	if c.MayLog() {
+		a.cfg.Scripts.Add(r.Duration, r.Error != nil)
+	}
 	t.recordResponse(r)
 	a.applyRPCSettings(c, r)
 	if r.Error != nil {
@@ -95,7 +103,7 @@ func (a *App) applyRPCSettings(c *frontend.Context, r *api.Response) {
 	if r.Claims != nil {
 		c.SetClaims(*r.Claims)
 	}
-	if r.Error != nil && r.Error.DropWrites {
+	if r.Error != nil && r.Error.DropWrites && !c.IsConfidential() {
 		c.SetApplyWrites(false)
 		return
 	}

@@ -6,6 +6,7 @@ package monitor
 
 import (
 	"log/slog"
+	"math"
 	"net"
 	"net/http"
 	"runtime"
@@ -94,6 +95,7 @@ type (
 type scrapeState struct {
 	*Monitor
 	frontendMetrics frontend.Metrics
+	isConfidential  bool // the application is
 	ledger          frontend.Ledger
 	tx              *kv.Tx
 	list            *membership.List
@@ -109,7 +111,7 @@ func (m *Monitor) ServeMetrics(c *frontend.Context, format string) error {
 		r.tx = r.ledger.Begin()
 		defer r.tx.Release()
 		r.list, r.standing = m.roster.At(r.tx), m.Node.Standing()
-		r.storage = m.Node.Storage()
+		r.storage, r.isConfidential = m.Node.Storage(), c.Frontend.HasConfidentialApp()
 		r.jobs = m.Scheduler.ReadJobs(c)
 	}
 	text, err := metrics.Encode(format, r.collectSeries())
@@ -291,6 +293,19 @@ func timeDrift(r *scrapeState) []sample {
 		return nil
 	}
 	return []sample{newSample(float64(r.Scheduler.Clock.Reading().DriftSeconds))}
+}
+
+// coarseBytes rounds a series of bytes down to MiB under a confidential application. Two readings
+// around a request would otherwise tell which rows it has written and read.
+func coarseBytes(read sampleReader) sampleReader {
+	const step = 1 << 20
+	return func(r *scrapeState) []sample {
+		samples := read(r)
+		for i := 0; i < len(samples) && r.isConfidential; i++ {
+			samples[i].Value = math.Floor(samples[i].Value/step) * step
+		}
+		return samples
+	}
 }
 
 func stateBytes(r *scrapeState) []sample {

@@ -47,11 +47,11 @@ var seriesTable = []seriesSpec{
 	{"ledger_free_bytes", "", "Free space of the fullest disk that the node needs.", freeBytes},
 	{"ledger_whole", "", "Whether this node, with its archive, has the files of the ledger from the first transaction on, and knows of no damage in them.", wholeLedger},
 	{"snapshot_seqno", "", "The newest snapshot in this node's folder.", newestSnapshot},
-	{"state_bytes", "place", "Memory of the state: its newest writes, a cache, and a filter of its keys.", stateBytes},
+	{"state_bytes", "place", "Memory of the state: its newest writes, a cache, and a filter of its keys.", coarseBytes(stateBytes)},
 	{"state_disk_operation_age_seconds", "", "Age of the oldest running operation on the files of the state and the index; 0 if none runs.", baseSeries(func(g kv.BaseGauges) float64 { return g.OldestDiskOperation.Seconds() })},
 	{"state_slow_disk_operations_total", "", "Such operations that took a second or more.", baseSeries(func(g kv.BaseGauges) float64 { return float64(g.SlowDiskOperations) })},
 	{"state_sublevels", "", "Layers of the state's files that are not merged yet, and that a read may have to search. Above 12, writes are slowed.", baseSeries(func(g kv.BaseGauges) float64 { return float64(g.Sublevels) })},
-	{"state_compaction_debt_bytes", "", "An estimate of what must be rewritten until the state's files are merged.", baseSeries(func(g kv.BaseGauges) float64 { return float64(g.DebtBytes) })},
+	{"state_compaction_debt_bytes", "", "An estimate of what must be rewritten until the state's files are merged.", coarseBytes(baseSeries(func(g kv.BaseGauges) float64 { return float64(g.DebtBytes) }))},
 	{"state_write_stall_seconds_total", "cause", "Time that committed writes waited on their way to the state's files: for the disk, or because of debt.", stateStalls},
 	{"snapshot_too_large", "", "Whether the newest snapshot that was due was above 64 GiB.", boolSeries(func(r *scrapeState) bool { return r.Node.SnapshotTooLarge() })},
 
@@ -65,10 +65,10 @@ var seriesTable = []seriesSpec{
 
 	{"memory_budget_bytes", "", "The memory that the node divides.", numberSeries(func(r *scrapeState) uint64 { return uint64(r.Budget.Plan.Total) })},
 	{"memory_share_bytes", "account", "The part of it that requests may take for one purpose.", accountSeries(func(u budget.Usage) float64 { return float64(u.Capacity) })},
-	{"memory_used_bytes", "account", "What requests have of that share.", accountSeries(func(u budget.Usage) float64 { return float64(u.Used) })},
+	{"memory_used_bytes", "account", "What requests have of that share.", coarseBytes(accountSeries(func(u budget.Usage) float64 { return float64(u.Used) }))},
 	{"memory_timeouts_total", "account", "Requests that waited for memory in vain.", accountSeries(func(u budget.Usage) float64 { return float64(u.Timeouts) })},
 
-	{"http_requests_total", "frontend,code", "Answers, by class of status.", requestCounts},
+	{"http_requests_total", "frontend,code", "Answers, by class of status. Those of a confidential application count as 2xx.", requestCounts},
 	{"http_request_duration_seconds", "frontend", "Time from a whole request to its answer.", requestDurations},
 	{"http_exceptions_total", "route", "Exceptions, panics and unexpected errors of endpoints, by method and path template; beyond 256 routes as other.", exceptionCounts},
 	{"http_sessions", "interface", "Open sessions.", sessionSeries(func(s *interfaceMetrics) int64 { return s.Active })},

@@ -327,6 +327,10 @@ func (s *fileServer) serveFile(c *frontend.Context, name string) error {
 		return err
 	}
 	defer func() { _ = file.Close() }() // only read
+	if c.Ledger() == nil {              // members may have closed the service
+		return frontend.Errorf(http.StatusServiceUnavailable, frontend.CodeFrontendNotOpen,
+			"This node serves no files until it has joined its service: ask another.")
+	}
 	c.Resp.Set("accept-ranges", "bytes")
 	c.Resp.Set(s.header, name)
 	for _, f := range s.extraHeaders {

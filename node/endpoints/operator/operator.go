@@ -151,7 +151,11 @@ func Endpoints(cfg Config) []frontend.Endpoint {
 	list = append(list, h.leadEndpoints()...)
 	list = append(list, h.serviceEndpoints()...)
 	list = append(list, h.fileEndpoints()...)
+	list = append(list, readersEndpoint())
 	for i := range list {
+		if isForReaders(&list[i]) {
+			list[i].Authorize = admitReader
+		}
 		if slices.Contains(decisionPaths, list[i].Path) {
 			list[i].Authorize = (*frontend.Context).RefuseIfRetired
 		}
@@ -163,7 +167,7 @@ func Endpoints(cfg Config) []frontend.Endpoint {
 // about itself, its ledger, and the nodes that it has left behind.
 var decisionPaths = []string{
 	"/network/removable_nodes", "/network/vacant_seats", "/network/upgrade",
-	"/service/configuration",
+	"/service/configuration", "/service/readers",
 }
 
 // getEndpoint makes an endpoint for GET without authentication.

@@ -68,6 +68,9 @@ func (c *Context) admitWrite() (err error) {
 	}
 	// A run after a wait may write a little more than the one before it.
 	size, granted := ledger.EntrySize(c.tx.WriteSet()), a.permit.Size()
+	if c.IsConfidential() {
+		size = c.admittedBytes()
+	}
 	if size <= granted+granted/4 {
 		return nil
 	}

@@ -110,7 +110,9 @@ func (c *Context) restsOnReads(cause error) bool {
 	if e, own := asError(cause); own {
 		return e.Code != CodeSessionConsistencyLost
 	}
-	return findErrorMapping(cause) == nil
+	// Whether a run needed the keyring depends on what it read.
+	return findErrorMapping(cause) == nil ||
+		c.IsConfidential() && errors.Is(cause, refusal.ErrNoKeyring)
 }
 
 // confirmSnapshot waits until the state that the run read is known to be current and committed.
@@ -187,6 +189,9 @@ func (c *Context) confirmationTimeout() time.Duration {
 // still commit gets the same timeout as that write.
 func (c *Context) notConfirmedError() error {
 	id := c.repeats
+	if c.recordsRun() && c.keyed != nil { // otherwise it would tell whether the key is in use
+		return unknownOutcomeError()
+	}
 	if id.IsZero() || c.Ledger().TxStatus(id) == "Committed" {
 		return errorWithArgs{errNotConfirmed, []any{c.confirmationTimeout()}}
 	}

@@ -10,6 +10,7 @@ import (
 	"concordat/js-apps/erasure"
 	"concordat/ledger"
 	"concordat/ledger/kv"
+	"concordat/ledger/padding"
 	"concordat/node/http/server"
 	"concordat/node/metrics"
 )
@@ -45,6 +46,7 @@ type Context struct {
 
 	headRequest     *server.Request // the request itself while an endpoint for GET answers a HEAD
 	routes          *Routes         // the dynamic ones, as this run sees them; nil for none
+	padding         padding.Sizes   // of the endpoint, or of the primary's response
 	tx              *kv.Tx
 	written         ledger.TxID
 	repeats         ledger.TxID // the transaction whose response this run sends again
@@ -183,7 +185,7 @@ func (c *Context) resetForRetry() {
 	c.lastWrites, c.localCommit, c.repeats = nil, nil, ledger.TxID{}
 	c.confirmation.separate, c.handedOn, c.retained = ledger.TxID{}, false, nil
 	c.resetTime()
-	c.onlyProves = false
+	c.onlyProves, c.execution.handled = false, false
 	c.Resp.Reset()
 	c.restoreHead()
 }

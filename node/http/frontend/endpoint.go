@@ -8,6 +8,7 @@ import (
 	"concordat/js-apps/jobs"
 	"concordat/ledger"
 	"concordat/ledger/answer"
+	"concordat/ledger/padding"
 )
 
 // Mode says what an endpoint does with the key-value store.
@@ -124,6 +125,8 @@ type Endpoint struct {
 	Recurs *jobs.Recurrence
 	// Style is that of the endpoint's application; nil for the node's own.
 	Style *Style
+	// Padding is set if the endpoint's application is confidential.
+	Padding padding.Sizes
 
 	servesEvents bool // see ServeEvents
 	sharesEvents bool // see ServeOrganisationEvents

@@ -171,6 +171,7 @@ func (r *eventReader) poll(ctx context.Context, timeout time.Duration) *server.R
 	c := &Context{
 		Ctx: ctx, Session: r.session, Req: r.request, Frontend: f, began: metrics.Now(),
 		Resp: &server.Response{Status: http.StatusOK}, reader: r, polls: true,
+		wait: waitOptions{timeout: cursorTimeout},
 	}
 	if timedOut && c.Ledger().View() == 0 {
 		c.respondWithError(Errorf(http.StatusServiceUnavailable, CodePrimaryNotFound,

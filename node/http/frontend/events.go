@@ -84,7 +84,8 @@ func (c *Context) respondWithEvents() (err error) {
 	}
 	c.Resp.Set("cache-control", "no-store")
 	if r.streams {
-		return c.Raw(http.StatusOK, eventStreamType, r.page.ServerSent())
+		page := padEventPage(r.page.ServerSent(), c.padding.Response)
+		return c.Raw(http.StatusOK, eventStreamType, page)
 	}
 	return c.Raw(http.StatusOK, applicationJSON, r.page.JSON())
 }
@@ -195,6 +196,6 @@ func (f *Frontend) deleteExpiredEvents(ctx context.Context) (more bool) {
 	if !tx.Wrote() {
 		return false
 	}
-	id, err := l.Submit(tx, SubmitOptions{Awaited: true})
+	id, err := l.Submit(tx, padEntry(tx, f.appPadding(), SubmitOptions{Awaited: true}))
 	return err == nil && l.WaitCommitted(ctx, id) == nil && more
 }

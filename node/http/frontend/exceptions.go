@@ -77,7 +77,7 @@ func (c *Context) findException(err error) *Exception {
 // traceException logs and counts the cause of the response if it is an exception, and adds its id.
 func (c *Context) traceException(err error) {
 	e := c.findException(err)
-	if e == nil {
+	if e == nil || !c.MayLog() {
 		return
 	}
 	id, route := rand.Text(), otherRoute

@@ -16,6 +16,7 @@ import (
 // execution is how far a request has come.
 type execution struct {
 	attempt  uint8 // the last one that reached the handler or a stored response
+	handled  bool  // the present attempt has called the handler
 	dropped  bool  // the response says why the node dropped that run
 	answered bool  // the response is the handler's own, now or from the first time
 	lasting  bool  // it may have had effects that this node cannot drop

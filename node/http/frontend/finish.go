@@ -47,7 +47,7 @@ func (c *Context) detachForFinish() *Context {
 			ID: s.ID, Interface: s.Interface, Remote: s.Remote, PeerDER: s.PeerDER,
 		},
 		Actor: c.Actor, Path: c.Path, Local: c.Local, Query: c.Query, Params: c.Params,
-		Attempt: c.Attempt, began: c.began,
+		Attempt: c.Attempt, began: c.began, padding: c.padding,
 	}
 }
 
@@ -56,6 +56,9 @@ func (c *Context) detachForFinish() *Context {
 func (c *Context) runFinish(id ledger.TxID, resp *server.Response) (ok bool) {
 	c.Resp = resp
 	err := c.callFinish(id)
+	if c.tx != nil {
+		c.confirmation.separate = c.tx.SnapshotID()
+	}
 	c.releaseTx()
 	if c.memory != nil {
 		c.releaseAttemptLeases()
@@ -75,6 +78,14 @@ func (c *Context) runFinish(id ledger.TxID, resp *server.Response) (ok bool) {
 	}
 	resp.Set(headerTxID, id.String())
 	return err == nil
+}
+
+// awaitFinishReads waits until the state that runFinish has read is committed.
+func (c *Context) awaitFinishReads(ctx context.Context) error {
+	if id := c.confirmation.separate; !id.IsZero() {
+		return c.Ledger().WaitCommitted(ctx, id)
+	}
+	return nil
 }
 
 func (c *Context) callFinish(id ledger.TxID) (err error) {

@@ -32,7 +32,7 @@ func (c *Context) forwardIfNeeded(r *compiledRules, primary bool) (bool, error) 
 		return false, nil
 	}
 	forwarding := c.Endpoint.effectiveForwarding()
-	if c.needsPrimaryForProof() {
+	if c.needsPrimaryForProof() || c.recordsRun() {
 		forwarding = ForwardAlways
 	}
 	switch forwarding {
@@ -195,6 +195,7 @@ func (c *Context) relayResponse(response []byte) error {
 	for _, f := range in.Fields {
 		c.Resp.Set(f.Name, f.Value)
 	}
+	c.adoptPadding()
 	if in.Length >= 0 {
 		c.Resp.SetLength(in.Length)
 	}
@@ -263,7 +264,7 @@ func (f *Frontend) Forwarded(call context.Context, raw []byte) ([]byte, error) {
 		Status: c.Resp.Status, Fields: c.Resp.Fields, Body: c.Resp.Body, Close: c.Resp.Close,
 		Length: c.Resp.AnnouncedLength(),
 	}
-	return out.Marshal()
+	return out.marshalPadded(c.padding.Response)
 }
 
 // errAlreadyForwarded ends a chain of nodes that each take another one for the primary.

@@ -197,6 +197,7 @@ func (f *Frontend) Handle(ctx context.Context, s *server.Session, req *server.Re
 	f.serveWithRetries(c)
 	c.awaitEvents()
 	c.reportIgnoredKey()
+	c.Resp.Block = c.padding.Response
 	// an endpoint for OPTIONS answers browsers itself
 	if c.Endpoint == nil && c.Attempt <= maxAttempts {
 		s.Interface.Preflight(req, resp)

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"concordat/ledger/padding"
 	"concordat/node/http/server"
 )
 
@@ -26,6 +27,7 @@ const (
 // headLimit is what a client said about the size of a response's head.
 type headLimit struct {
 	bytes       int // 0 for no limit
+	block       int // to which the response is padded; 0 for none
 	originBytes int // 0 unless a page of a browser asks
 }
 
@@ -49,6 +51,9 @@ func (l headLimit) admits(resp *server.Response) bool {
 		if l.originBytes > 0 {
 			size += len(f.Name) + len(", ")
 		}
+	}
+	if l.block > 0 {
+		size = padding.RoundUp(size+len(resp.Body), l.block) - len(resp.Body)
 	}
 	return l.bytes == 0 || size <= l.bytes
 }

@@ -41,8 +41,8 @@ const (
 	headerAzureID = "x-ms-client-request-id"
 
 	maxIdempotencyKey = 255
-	maxStoredResponse = 8 << 10 // headers and body
-	maxStoredHeaders  = maxFields - idempotency.AddedHeaders
+	maxStoredResponse = 8 << 10                                  // headers and body
+	maxStoredHeaders  = maxFields - idempotency.AddedHeaders - 1 // and one for padding
 
 	staleIndexInterval = 5 * time.Second
 )
@@ -227,6 +227,7 @@ func (c *Context) respondAsBefore(row *idempotency.Row) error {
 	c.Resp.Status, c.Resp.Body = in.Status, bytes.Clone(in.Body)
 	c.Resp.Fields = append(c.Resp.Fields, in.Fields...)
 	c.Resp.Del(idempotency.AliasesHeader)
+	c.Resp.Del(server.HeaderPadding)
 	c.Resp.Set(headerReplayed, "true")
 	return nil
 }
@@ -246,7 +247,7 @@ func (c *Context) storeResponse() error {
 	stored := ForwardedResponse{
 		Status: resp.Status, Fields: resp.Fields, Body: resp.Body, Length: -1,
 	}
-	response, err := stored.Marshal()
+	response, err := stored.marshalPadded(c.padding.Response)
 	if err == nil && c.TouchedSubject() {
 		response, err = c.sealResponse(kind, response)
 		kind = idempotency.KindSealed

@@ -201,7 +201,7 @@ func (c *Context) postponeJob() (ledger.TxID, error) {
 	}
 	c.job.Postpone(c.tx, now.UnixMilli())
 	c.recordTime()
-	return c.Ledger().Submit(c.tx, SubmitOptions{})
+	return c.Ledger().Submit(c.tx, padEntry(c.tx, c.Frontend.appPadding(), SubmitOptions{}))
 }
 
 // Time returns the time that a transaction would get now, in milliseconds since 1970.

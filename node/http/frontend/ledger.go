@@ -12,6 +12,7 @@ type SubmitOptions struct {
 	Claims        ledger.Digest
 	Stamp         bool // the entry carries the ledger.Stamp of Claims
 	Answer        bool // or their answer.Stamp
+	RandomClaims  bool // Claims only hides that the handler has set none
 	ForceChunk    bool
 	ForceSnapshot bool
 	Awaited       bool        // the response is held back until commit

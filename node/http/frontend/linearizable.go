@@ -52,6 +52,9 @@ const headerReadOnly = "x-concordat-readonly"
 
 // checkMayWrite refuses the writes of a handler whose caller only wants to read.
 func (c *Context) checkMayWrite() error {
+	if c.headRequest != nil {
+		return c.headWritesError()
+	}
 	if c.Req.Method != http.MethodGet || c.onlyProves || c.Req.Get(headerReadOnly) == "" {
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/kv"
 	"concordat/node/budget"
 )
 
@@ -136,10 +137,27 @@ func (c *Context) chargeWrites() error {
 		return nil
 	}
 	m, size := c.ensureLeases(), c.tx.Bytes()
+	if c.IsConfidential() {
+		size = int64(c.admittedBytes())
+	}
 	if !m.growLease(&m.uncommitted, size) || !m.growLease(&m.unflushed, size) {
 		return errNoMemory
 	}
 	return nil
+}
+
+// chargePadded raises those leases to what a confidential write takes, which may not refuse it.
+func (c *Context) chargePadded(tx *kv.Tx) {
+	b, m := c.Frontend.cfg.Budget, c.memory
+	if !c.IsConfidential() || m == nil {
+		return
+	}
+	if b.Uncommitted.Metered() {
+		m.uncommitted.ForceSize(tx.Bytes())
+	}
+	if b.Unflushed.Metered() {
+		m.unflushed.ForceSize(tx.Bytes())
+	}
 }
 
 // holdWriteLeases leaves that memory with the transaction.

@@ -1,6 +1,12 @@
 package frontend
 
-import "concordat/node/metrics"
+import (
+	"net/http"
+	"time"
+
+	"concordat/node/http/server"
+	"concordat/node/metrics"
+)
 
 // Metrics are what a Frontend has counted.
 type Metrics struct {
@@ -34,5 +40,28 @@ func (c *Context) recordMetrics() {
 	if c.responseMetrics == nil { // refused before its path was read
 		c.responseMetrics = &c.Frontend.actors[appActor].responseMetrics
 	}
-	c.responseMetrics.Add(c.Resp.Status, now-c.began)
+	countResponse(c.responseMetrics, c.Resp, now-c.began, c.Resp.NotExecuted)
+}
+
+// coarseDuration is the step in which the times of a confidential application are counted.
+const coarseDuration = 250 * time.Millisecond
+
+// countResponse counts each answer of a confidential application as a success. The node's own
+// failures to serve it count as they are, since operators must see them.
+func countResponse(m *metrics.Answers, resp *server.Response, d time.Duration, ofNode bool) {
+	status := resp.Status
+	if resp.Block > 0 {
+		d = d.Truncate(coarseDuration)
+		if !ofNode || status < http.StatusInternalServerError {
+			status = http.StatusOK
+		}
+	}
+	m.Add(status, d)
+}
+
+// countConflict leaves out confidential requests: a conflict tells that two have used one row.
+func (c *Context) countConflict() {
+	if !c.IsConfidential() {
+		c.Frontend.conflicts.Add(1)
+	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
+	"concordat/ledger/padding"
 	"concordat/ledger/refusal"
 )
 
@@ -33,7 +34,7 @@ func (c *Context) runAttempt(a *compiledActor) (done bool) {
 	if err != nil {
 		if errors.Is(err, refusal.ErrConflict) && !errors.Is(err, errStaleSnapshot) {
 			c.Conflicts++
-			c.Frontend.conflicts.Add(1)
+			c.countConflict()
 		}
 		switch retryPolicyFor(err) {
 		case retryNow:
@@ -95,6 +96,7 @@ func (c *Context) runPipeline(a *compiledActor) error {
 	if done, err := c.resolveEndpoint(a); done || err != nil {
 		return err
 	}
+	c.padding = c.padding.Max(c.Endpoint.Padding)
 	if c.polls && !c.Endpoint.servesEvents {
 		return Errorf(http.StatusNotFound, CodeResourceNotFound, "This path has no events now.")
 	}
@@ -122,11 +124,8 @@ func (c *Context) runPipeline(a *compiledActor) error {
 		return c.runPipeline(a) // on a newer state; it has a ticket now
 	}
 	c.pinView()
-	if err := c.authenticateAndHandle(); err != nil {
+	if err := c.settleRun(c.authenticateAndHandle()); err != nil {
 		return err
-	}
-	if c.lacksMemory() { // whatever the handler made of it
-		return errNoMemory
 	}
 	if err := c.checkSessionConsistency(); err != nil {
 		return err
@@ -166,7 +165,9 @@ func (c *Context) resolveEndpoint(a *compiledActor) (done bool, err error) {
 			return true, lookupError(err)
 		}
 	}
+	c.padding = a.routes.padding // scripts share the tables of the application that is compiled in
 	if c.Endpoint == nil {
+		c.padding = padding.Sizes{}
 		if c.Endpoint, c.Params, err = a.routes.findEndpoint(c.Req.Method, c.Local); err != nil {
 			return true, lookupError(err)
 		}
@@ -274,7 +275,10 @@ func (c *Context) authenticateAndHandle() (err error) {
 	if replayed, err := c.replayResponse(); replayed || err != nil {
 		return err
 	}
-	if err := c.Endpoint.Handler(c); err != nil {
+	if err := c.refuseBeforeRun(); err != nil {
+		return droppedRun{err}
+	}
+	if err := c.runHandler(); err != nil {
 		return c.handlerError(handlerFailure{err})
 	}
 	return nil
@@ -377,13 +381,13 @@ const headerTxID = "x-ms-ccf-transaction-id"
 // applyTransaction sequences the transaction when the response is a success or the handler insists,
 // and names it in the response.
 func (c *Context) applyTransaction() error {
-	if err := c.Resp.Check(); err != nil { // before anything is written
+	if err := c.checkAnswer(); err != nil {
 		return err
+	}
+	if c.shouldApplyWrites() && c.lastWrites != nil {
+		c.lastWrites()
 	}
 	if err := c.proveAnswer(); err != nil {
-		return err
-	}
-	if err := c.ChargeResponse(int64(c.Resp.Size())); err != nil {
 		return err
 	}
 	if id := c.repeats; id != (ledger.TxID{}) {
@@ -391,11 +395,11 @@ func (c *Context) applyTransaction() error {
 		c.deferUntilCommit(id)
 		return nil
 	}
+	if c.recordsRun() {
+		c.recordRun()
+	}
 	if !c.shouldApplyWrites() || c.tx == nil {
 		return nil
-	}
-	if c.lastWrites != nil {
-		c.lastWrites()
 	}
 	id, err := c.submitTx()
 	if err != nil || id == (ledger.TxID{}) {
@@ -456,10 +460,7 @@ func (c *Context) submitTx() (ledger.TxID, error) {
 	if c.Endpoint.Mode != ReadWrite && !c.onlyProves {
 		return ledger.TxID{}, fmt.Errorf("endpoint %s is read-only but wrote", c.Endpoint.fullPath)
 	}
-	if c.headRequest != nil {
-		return ledger.TxID{}, droppedRun{c.headWritesError()}
-	}
-	if err := c.checkMayWrite(); err != nil {
+	if err := c.checkMayWrite(); err != nil && !c.insistsOnWrites() {
 		return ledger.TxID{}, droppedRun{err}
 	}
 	if full := c.Frontend.cfg.DiskFull; full != nil && full(c.Actor) {
@@ -472,9 +473,8 @@ func (c *Context) submitTx() (ledger.TxID, error) {
 	if err := c.requireErasureView(); err != nil {
 		return ledger.TxID{}, err
 	}
-	c.recordTime()
-	if err := c.checkTxSize(); err != nil {
-		return ledger.TxID{}, droppedRun{err}
+	if err := c.completeEntry(); err != nil {
+		return ledger.TxID{}, err
 	}
 	if err := c.chargeWrites(); err != nil {
 		return ledger.TxID{}, err
@@ -487,7 +487,8 @@ func (c *Context) submitTx() (ledger.TxID, error) {
 	}
 	tx := c.tx
 	c.tx = nil // Submit releases it
-	opts := c.opts
+	opts := padEntry(tx, c.padding, c.opts)
+	c.chargePadded(tx)
 	opts.Awaited = c.waitsForCommit() || c.Endpoint.Finish != nil
 	id, err := c.Ledger().Submit(tx, opts)
 	if err != nil {
@@ -500,15 +501,26 @@ func (c *Context) submitTx() (ledger.TxID, error) {
 	return id, nil
 }
 
-// checkTxSize refuses writes whose ledger entry would be over the operator's limit.
-func (c *Context) checkTxSize() error {
-	limit := c.Frontend.cfg.MaxTransaction
-	if limit == 0 {
+// completeEntry adds the time, and applies the operator's limit. Each entry of a confidential
+// application has the time, since that is public. Its request has met the limit before it ran.
+func (c *Context) completeEntry() error {
+	if c.IsConfidential() {
+		_, err := c.Now()
+		c.recordTime()
+		return err
+	}
+	c.recordTime()
+	if c.Frontend.cfg.MaxTransaction == 0 {
 		return nil
 	}
-	if size := uint64(ledger.EntrySize(c.tx.WriteSet())); size > limit {
-		return Errorf(http.StatusRequestEntityTooLarge, CodeTransactionTooLarge,
-			"The transaction has %d bytes, and ledger.max_transaction_size is %d. Nothing of it was recorded: write less in one request.", size, limit)
+	return c.checkTxSize(ledger.EntrySize(c.tx.WriteSet()))
+}
+
+// checkTxSize does not name the size, which may depend on private state.
+func (c *Context) checkTxSize(size int) error {
+	if limit := c.Frontend.cfg.MaxTransaction; limit > 0 && uint64(size) > limit {
+		return droppedRun{Errorf(http.StatusRequestEntityTooLarge, CodeTransactionTooLarge,
+			"The transaction is too large: ledger.max_transaction_size is %d. Nothing of it was recorded: write less in one request.", limit)}
 	}
 	return nil
 }

@@ -7,10 +7,15 @@ import (
 	"encoding/base64"
 	"errors"
 	"net/http"
+	"strings"
+	"unicode/utf8"
 
+	"concordat/ledger"
 	"concordat/ledger/answer"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/cose"
 	"concordat/ledger/refusal"
+	"concordat/ledger/txtime"
 	"concordat/node/http/idempotency"
 	"concordat/node/http/server"
 )
@@ -96,10 +101,6 @@ func (c *Context) proveAnswer() error {
 	for _, name := range [...]string{answer.Header, answer.UnprovenHeader, headerReceipt} {
 		c.Resp.Del(name) // only the node speaks in these
 	}
-	if c.shouldApplyWrites() && c.lastWrites != nil {
-		c.lastWrites()
-		c.lastWrites = nil
-	}
 	if c.shouldApplyWrites() && c.Tx().Wrote() {
 		return c.bindClaims()
 	}
@@ -119,8 +120,7 @@ func (c *Context) reasonAgainstProof() string {
 		return answer.UnprovenNotRequested
 	case ownerOf(c.Caller) == idempotency.AnonymousOwner:
 		return answer.UnprovenAnonymous
-	case status == http.StatusUnauthorized || status == http.StatusTooManyRequests ||
-		status >= http.StatusInternalServerError:
+	case isFreeRefusal(status) || status >= http.StatusInternalServerError:
 		return answer.UnprovenStatus
 	}
 	return ""
@@ -145,6 +145,38 @@ func (c *Context) recordWithoutWrites() {
 
 var errStreamedProof = errors.New("a streamed response cannot be proven")
 
+// maxResponseType is the room that claims have for the content-type of the response, as JSON.
+const maxResponseType = 256
+
+var longestResponseType = strings.Repeat("x", maxResponseType)
+
+func fitsClaims(responseType string) bool {
+	var scratch [maxResponseType]byte
+	return utf8.ValidString(responseType) &&
+		len(jsondoc.AppendString(scratch[:0], responseType)) <= len(`""`)+maxResponseType
+}
+
+// checkClaimsFit refuses a request unless its claims have room for every answer.
+func (c *Context) checkClaimsFit() error {
+	if !c.provesAnswer() || c.Endpoint.Mode != ReadWrite && !c.wait.proof {
+		return nil
+	}
+	var credentials [2]answer.Credential
+	longest := answer.Claims{
+		App: c.Endpoint.ProvenApp(c), Caller: appendCredentials(credentials[:0], c.Caller),
+		Method: c.Req.Method, Target: c.Req.Target, Status: http.StatusOK, Time: txtime.Max,
+		Request:   answer.Content{Type: c.Req.Get(contentType)},
+		Response:  answer.Content{Type: longestResponseType},
+		AppClaims: ledger.Digest{1}, Inference: true, Signature: findSignature(c.Req.Body),
+	}
+	var scratch [2 << 10]byte // most claims fit
+	if _, err := longest.Append(scratch[:0]); err != nil {
+		return Errorf(http.StatusBadRequest, CodeNotProvable,
+			"Nothing of this request was recorded, since %v: shorten or escape its path, query and content-type.", err)
+	}
+	return nil
+}
+
 // bindClaims makes the claims of the handler's answer.
 func (c *Context) bindClaims() error {
 	req, resp := c.Req, c.Resp
@@ -153,6 +185,9 @@ func (c *Context) bindClaims() error {
 	}
 	if !answer.HasBody(req.Method, resp.Status) {
 		resp.Body = nil
+	}
+	if !fitsClaims(resp.Get(contentType)) { // a refusal would drop the writes
+		resp.Set(contentType, "application/octet-stream")
 	}
 	now, err := c.Now()
 	if err != nil {
@@ -178,8 +213,7 @@ func (c *Context) stampAnswer(claims *answer.Claims) error {
 	var scratch [1 << 10]byte // most claims fit
 	text, err := claims.Append(scratch[:0])
 	if err != nil {
-		return droppedRun{Errorf(http.StatusBadRequest, CodeNotProvable,
-			"Nothing of this request was recorded, since %v: shorten or escape its path, query and content-type.", err)}
+		return err
 	}
 	c.opts.Claims, c.opts.Stamp, c.opts.Answer = sha256.Sum256(text), false, true
 	c.Resp.Set(answer.Header, encodeHeaderValue(text))

@@ -42,7 +42,7 @@ func (f *Frontend) PlanJobs(ctx context.Context) error {
 		return err
 	}
 	c.recordTime()
-	_, err = c.Ledger().Submit(tx, SubmitOptions{})
+	_, err = c.Ledger().Submit(tx, padEntry(tx, f.appPadding(), SubmitOptions{}))
 	return err
 }
 

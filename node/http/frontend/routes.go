@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"concordat/ledger/padding"
 )
 
 // Template is a compiled path template. CCF turns templates into regular expressions without
@@ -135,8 +137,9 @@ type Routes struct {
 	all       []Endpoint
 	err       error
 	fallback  *Routes
-	style     *Style // the first that an endpoint has
-	digest    uint64 // see fingerprint
+	style     *Style        // the first that an endpoint has
+	padding   padding.Sizes // the largest that an endpoint has
+	digest    uint64        // see fingerprint
 	// provesEvents is true if an endpoint that serves events is provable.
 	provesEvents bool
 }
@@ -183,6 +186,7 @@ func newRoutes(actorName string, endpoints []Endpoint, dynamic bool) *Routes {
 		e.fullPath = "/" + actorName + e.Path
 		r.provesEvents = r.provesEvents || e.servesEvents && e.ProvenApp != nil
 		r.style = cmp.Or(r.style, e.Style)
+		r.padding = r.padding.Max(e.Padding)
 		r.digest += e.digestRoute()
 		if verbOrder(e.Verb) < 0 && r.err == nil {
 			r.err = fmt.Errorf("Unknown HTTP method '%s'", e.Verb) // CCF's text

@@ -119,7 +119,7 @@ func (c *Context) redirectOrForward(r *compiledRules) (bool, error) {
 		return c.forwardIfNeeded(r, primary)
 	}
 	redirect := c.Endpoint.effectiveRedirect()
-	if c.needsPrimaryForProof() {
+	if c.needsPrimaryForProof() || c.recordsRun() {
 		redirect = RedirectToPrimary
 	}
 	switch redirect {

@@ -154,12 +154,13 @@ func (c *Context) deferUntilCommit(id ledger.TxID) {
 	a := &commitWaiter{
 		frontend: c.Frontend, ledger: c.Ledger(), id: id, wait: c.wait, ctx: c.Ctx,
 		deadline: time.Now().Add(c.wait.timeout), began: c.began,
-		responseMetrics: c.responseMetrics,
+		responseMetrics: c.responseMetrics, block: c.padding.Response,
 	}
 	a.inBody, a.bodyFormat = c.effectiveAfter() == AfterCommitReceipt, c.Endpoint.Receipt
 	a.waits, a.protocol, a.style = waits, c.Endpoint.protocol, c.Endpoint.Style
 	if c.wait.receipt {
 		a.headLimit, a.onlyOwn = parseHeadLimit(c.Req), c.Req.Attempt() != ""
+		a.headLimit.block = a.block
 	}
 	if finishes {
 		a.finisher = c.detachForFinish()
@@ -184,6 +185,10 @@ func (c *Context) effectiveAfter() After {
 	if p := c.Endpoint.protocol; p != nil && !p.Waits(c.Resp) {
 		return AfterRun
 	}
+	// The page of a waiting reader has only committed events, and a job has no caller.
+	if c.IsConfidential() && !c.IsJob() && !(c.polls && c.Resp.Status == http.StatusOK) {
+		return max(c.Endpoint.After, AfterCommit)
+	}
 	return c.Endpoint.After
 }
 
@@ -200,6 +205,8 @@ type commitWaiter struct {
 	inBody          bool // the endpoint declares a receipt
 	bodyFormat      ReceiptFormat
 	headLimit       headLimit
+	block           int       // of a confidential application, otherwise 0
+	failed          bool      // the response is the node's, and not the handler's
 	onlyOwn         bool      // the client wants no receipt of a transaction that was only read
 	protocol        *Protocol // of the endpoint
 	ctx             context.Context
@@ -209,7 +216,10 @@ type commitWaiter struct {
 }
 
 func (a *commitWaiter) finishResponse(resp *server.Response) {
-	defer func() { a.responseMetrics.Add(resp.Status, metrics.Now()-a.began) }()
+	defer func() {
+		resp.Block = a.block
+		countResponse(a.responseMetrics, resp, metrics.Now()-a.began, a.failed)
+	}()
 	if !a.waits {
 		a.finisher.runFinish(a.id, resp)
 		return
@@ -220,7 +230,14 @@ func (a *commitWaiter) finishResponse(resp *server.Response) {
 		a.respondWithError(ctx, resp, err)
 		return
 	}
-	if a.finisher != nil && !a.finisher.runFinish(a.id, resp) || a.frontend.cfg.Receipt == nil {
+	finished := a.finisher == nil || a.finisher.runFinish(a.id, resp)
+	if a.finisher != nil && a.block > 0 { // it may have read a newer state
+		if err := a.finisher.awaitFinishReads(ctx); err != nil {
+			a.respondWithError(ctx, resp, err)
+			return
+		}
+	}
+	if !finished || a.frontend.cfg.Receipt == nil {
 		return
 	}
 	if err := a.addReceipts(ctx, resp); err != nil {
@@ -291,16 +308,22 @@ func encodeHeaderValue(b []byte) string {
 }
 
 func (a *commitWaiter) respondWithError(ctx context.Context, resp *server.Response, cause error) {
-	if a.wait.proof && provesNoWrite(resp) {
-		// It names no transaction: the client would take its commit for that of a write.
-		e := toHTTPError(errorWithArgs{errNotConfirmed, []any{a.wait.timeout}})
-		e.fillResponse(resp, a.protocol)
-		a.style.renderError(e, resp)
-		return
-	}
+	e := a.explainFailure(ctx, resp, cause)
+	e.fillResponse(resp, a.protocol)
+	a.style.renderError(e, resp)
+	a.failed = true
+}
+
+func (a *commitWaiter) explainFailure(ctx context.Context, resp *server.Response,
+	cause error) *Error {
 	switch {
+	case a.block == 0 && a.wait.proof && provesNoWrite(resp):
+		// It names no transaction: the client would take its commit for that of a write.
+		return toHTTPError(errorWithArgs{errNotConfirmed, []any{a.wait.timeout}})
 	case a.ledger.TxStatus(a.id) == "Invalid":
 		cause = refusal.ErrInvalid
+	case a.block > 0:
+		return unknownOutcomeError()
 	case ctx.Err() != nil:
 		cause = errorWithArgs{errCommitTimeout, []any{a.id, a.wait.timeout}}
 	default:
@@ -310,6 +333,5 @@ func (a *commitWaiter) respondWithError(ctx context.Context, resp *server.Respon
 	}
 	e := toHTTPError(cause)
 	e.Header = append(e.Header, headerField(headerTxID, a.id.String()))
-	e.fillResponse(resp, a.protocol)
-	a.style.renderError(e, resp)
+	return e
 }

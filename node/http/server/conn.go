@@ -216,7 +216,11 @@ func (c *conn) writeResponse(resp *Response, a requestTraits) error {
 		p.addHeaders(a.corsOrigin, resp)
 	}
 	headOnly := a.isHead || forbidsBody(resp.Status)
-	c.out = appendResponse(c.out, resp, true)
+	if resp.Block > 0 {
+		c.queuePadded(resp, headOnly)
+	} else {
+		c.out = appendResponse(c.out, resp, true)
+	}
 	if !headOnly {
 		if err := c.writeBody(resp); err != nil {
 			return err

@@ -38,11 +38,14 @@ func (s *Server) serveHTTP2(ctx context.Context, nc net.Conn, sess *Session, ove
 		IdleTimeout: iface.Idle, MaxConcurrentStreams: iface.Limits.Streams,
 		MaxReadFrameSize: iface.Limits.FrameSize,
 	}
-	h2.ServeConn(nc, &http2.ServeConnOpts{
+	padder := &framePadder{Conn: nc}
+	h2.ServeConn(padder.asConn(), &http2.ServeConnOpts{
 		Context:          ctx,
 		BaseConfig:       base,
 		SawClientPreface: true,
-		Handler:          &http2Handler{srv: s, connSession: sess, overCap: overCap},
+		Handler: &http2Handler{
+			srv: s, connSession: sess, overCap: overCap, padder: padder,
+		},
 	})
 }
 
@@ -70,6 +73,7 @@ type http2Handler struct {
 	srv         *Server
 	connSession *Session
 	overCap     bool
+	padder      *framePadder
 	// forwards is Session.Forwards of the connection, whose client must see its own writes.
 	forwards atomic.Bool
 }
@@ -199,6 +203,9 @@ func readHTTP2Request(r *http.Request, lim *Limits, mem *memoryClaim) (*Request,
 }
 
 func (h *http2Handler) writeResponse(w http.ResponseWriter, resp *Response, headOnly bool) {
+	if resp.Block > 0 {
+		h.padder.block.Store(int64(resp.Block))
+	}
 	header := w.Header()
 	header["Date"], header["Content-Type"] = nil, nil // the library must not add its own
 	for _, f := range resp.Fields {

@@ -57,6 +57,9 @@ type Response struct {
 	NotExecuted bool
 	// Effect is sent as HeaderWrote, likewise.
 	Effect Effect
+	// Block pads the response on the wire to a multiple of so many bytes, at most
+	// MaxBlock; 0 for no padding.
+	Block int
 
 	// Later finishes the response after the handler returned, when it must wait for something. On
 	// HTTP/1.1 the connection goes on with the pipelined requests it has already read, and calls

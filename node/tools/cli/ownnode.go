@@ -13,18 +13,32 @@ import (
 )
 
 // applyProfileAndShortcut fills in the flags of a command, and lets all of its requests reach the
-// organisation's own node where that is bound.
+// organisation's own node where that is bound, and present its keys to a closed service.
 func (a *app) applyProfileAndShortcut(c *cobra.Command) error {
 	var active *profile.Profile
-	c.SetContext(ownnode.WithShortcut(c.Context(), func() []ownnode.Interface {
+	findProfile := func() *profile.Profile {
 		if active != nil {
-			return findOwnInterfaces(active)
+			return active
 		}
 		// Commands such as join work in a folder that they may just have written.
-		if p, _ := profile.ReadFolder("."); p != nil {
+		p, _ := profile.ReadFolder(".")
+		return p
+	}
+	c.SetContext(ownnode.WithShortcut(c.Context(), func() []ownnode.Interface {
+		if p := findProfile(); p != nil {
 			return findOwnInterfaces(p)
 		}
 		return nil
+	}))
+	c.SetContext(a.WithReaderKeys(c, func() *profile.Profile {
+		if active != nil || c.Flag("profile") != nil {
+			return active
+		}
+		// A folder may come from anywhere, so its signer counts only once it is checked.
+		if p := findProfile(); p != nil && a.ProfileStore().CheckFolder(".", p) == nil {
+			return p
+		}
+		return &profile.Profile{MemberKey: "member_privk.pem"} // join can begin with bare keys
 	}))
 	err := a.ApplyProfile(c)
 	active = cmdutil.ActiveProfile(c)

@@ -41,12 +41,12 @@ func FileOf(followerDir string) File {
 
 func (f File) pending() string { return string(f) + ".new" }
 
-// names has the pending file first, so that a reader does not miss a key while it is renamed.
-func (f File) names() []string { return []string{f.pending(), string(f)} }
+// Names has the pending file first, so that a reader does not miss a key while it is renamed.
+func (f File) Names() []string { return []string{f.pending(), string(f)} }
 
 // Exists reports whether there is a key, in force or not.
 func (f File) Exists() bool {
-	return f != "" && slices.ContainsFunc(f.names(), func(name string) bool {
+	return f != "" && slices.ContainsFunc(f.Names(), func(name string) bool {
 		_, err := os.Stat(name)
 		return !errors.Is(err, fs.ErrNotExist)
 	})
@@ -54,7 +54,7 @@ func (f File) Exists() bool {
 
 // Load returns the signer for a certificate that the member has named.
 func (f File) Load(cert string) (signer *client.Member, err error) {
-	for _, name := range f.names() {
+	for _, name := range f.Names() {
 		if signer, err = loadSigner(name, cert); err == nil {
 			break
 		}

@@ -48,6 +48,8 @@ type Rules struct {
 	AuthorityDays   int `json:"authority_days"`
 	// FollowerKeys: members name keys for their followers, so that their own can stay offline.
 	FollowerKeys bool `json:"follower_keys,omitempty"`
+	// Closed: files and metrics need the key of a member, follower, operator or voted reader.
+	Closed bool `json:"closed,omitempty"`
 }
 
 // DefaultRules returns the rules for production. Each restart of a node is a replacement.
@@ -188,6 +190,9 @@ func (c *Charter) openingActions(serviceCert string) []action {
 	}
 	if r.FollowerKeys {
 		list = append(list, action{"set_follower_keys", map[string]any{}})
+	}
+	if r.Closed {
+		list = append(list, action{"set_closed_service", map[string]any{}})
 	}
 	if c.Builtin != "" {
 		list = append(list, action{"set_builtin_app", map[string]any{"name": c.Builtin}})

@@ -13,6 +13,7 @@ import (
 	"concordat/governance/action"
 	"concordat/ledger/base/escape"
 	"concordat/ledger/keyring"
+	"concordat/ledger/refusal"
 	"concordat/ledger/witness"
 	"concordat/node/client"
 	"concordat/node/tools/follow"
@@ -41,13 +42,19 @@ type Retainer struct {
 // fetchKeyring leaves it unknown behind a gateway that does not pass the route on.
 func (f *Facts) fetchKeyring(ctx context.Context, c *client.Client) (err error) {
 	f.Keyring, err = c.Keyring(ctx)
-	if e, ok := errors.AsType[*client.ServiceError](err); ok && e.Code == "" {
+	if e, ok := errors.AsType[*client.ServiceError](err); ok &&
+		(e.Code == "" || e.Code == refusal.CodeServiceClosed) {
+		f.IsKeyringClosed = e.Code != ""
 		return nil
 	}
 	return err
 }
 
 func (s *Summary) judgeKeyring(f *Facts, now time.Time) {
+	if f.IsKeyringClosed && slices.Contains(f.Upgrade.Features, "erasure") {
+		s.Keyring = "unknown, since the service is closed to strangers: name a key with --reader-key"
+		s.report(Notice, "its keyring is not checked")
+	}
 	k := f.Keyring
 	switch {
 	case k == nil || !k.Enabled:

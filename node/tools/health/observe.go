@@ -19,6 +19,7 @@ import (
 	"concordat/ledger/base/retry"
 	"concordat/ledger/base/silence"
 	"concordat/ledger/keyring"
+	"concordat/node/boot"
 	"concordat/node/client"
 	"concordat/node/recovery/readiness"
 	"concordat/node/scheduler"
@@ -79,6 +80,10 @@ type Facts struct {
 	Storage []scrub.Report // of the trusted nodes that tell
 	Time    scheduler.Report
 	Keyring *keyring.Status // nil if it is unknown
+	// IsKeyringClosed is set if a closed service has refused to tell about it.
+	IsKeyringClosed bool
+	// IsOpenToStrangers is only set on hardware.
+	IsOpenToStrangers bool
 
 	Follower      *follow.Status
 	FollowerFault error
@@ -356,6 +361,10 @@ func (f *Facts) probeBoot(ctx context.Context, url string) {
 	if s == nil {
 		return
 	}
+	if n := f.Network; n != nil && f.Unverified == nil && s.Phase == boot.Open && s.HasPrimary &&
+		!s.Retired {
+		return // it has begun to serve between the two requests, and its reason is outdated
+	}
 	f.Seats = []Seat{*s}
 	if f.Network == nil {
 		f.Waiting = strings.TrimSuffix(s.Address+": "+string(s.Phase)+": "+s.WaitingFor, ": ")
@@ -444,6 +453,7 @@ func (f *Facts) fetchDetails(ctx context.Context, c *client.Client) (err error) 
 	f.fetchRuleOperators(ctx, c)
 	f.fetchConsortium(ctx, c)
 	f.fetchUpgrade(ctx, c)
+	f.fetchClosed(ctx, c)
 	if err := f.fetchQuotes(ctx, c); err != nil {
 		return err
 	}

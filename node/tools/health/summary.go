@@ -65,6 +65,8 @@ type Summary struct {
 	Time string `json:"time,omitempty"`
 	// Engine is set if a node says that its JavaScript engine is not confined.
 	Engine string `json:"engine,omitempty"`
+	// Strangers is set while a service on hardware is not closed to them.
+	Strangers string `json:"strangers,omitempty"`
 	// Firmware is set while a node's host lacks a fix that AMD has published.
 	Firmware string `json:"firmware,omitempty"`
 	// Keyring is set if members voted for set_erasure, and Erasures once a node has the keyring.
@@ -137,6 +139,7 @@ func Summarize(f *Facts, now time.Time) *Summary {
 	s.judgeJobs(&f.Time.Jobs)
 	s.noteRecovery(f)
 	s.noteEngines(f)
+	s.noteStrangers(f)
 	s.listDuties(f)
 	s.listTasks(f)
 	s.noteWarnings(f, describeExpiringUsers(f, now) != "")

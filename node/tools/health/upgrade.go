@@ -30,6 +30,7 @@ type Upgrade struct {
 	// hasSeveralCodes is all that tells of an upgrade under a release without this endpoint.
 	hasSeveralCodes bool
 	listsSNP        bool
+	listsHardware   bool
 }
 
 // SeatProgram compares the program of a node or vacant seat with the features in use.
@@ -55,6 +56,7 @@ func FetchUpgrade(ctx context.Context, c *client.Client) (u Upgrade, err error) 
 func (f *Facts) fetchUpgrade(ctx context.Context, c *client.Client) {
 	u, _ := FetchUpgrade(ctx, c)
 	if p, err := c.JoinPolicy(ctx); err == nil {
+		u.listsHardware = len(p.Virtual.HostData) == 0
 		lists := [][]string{
 			p.Virtual.HostData, slices.Sorted(maps.Keys(p.SNP.HostData)), p.SNP.Measurements,
 			p.SGX.Measurements,

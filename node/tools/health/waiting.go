@@ -22,6 +22,7 @@ type Seat struct {
 	Position   boot.Position
 	Time       int64
 	Retired    bool
+	HasPrimary bool `json:"has_primary"`
 	// ClockAhead compares its clock with that of this machine. It is 0 if the node does not tell.
 	ClockAhead time.Duration `json:"-"`
 }

@@ -80,6 +80,8 @@ var ruleTables = map[string]string{
 	tables.UsersInfo:            "data of users, such as their roles",
 	tables.NodesReplacement:     "list of operators whose nodes need no vote",
 	tables.FollowerKeyRuleTable: "rule for the keys of followers",
+	tables.ClosedServiceTable:   "rule on what strangers may read",
+	tables.ReadersTable:         "list of readers of the ledger",
 	tables.RecoveryApproval:     "rule for approvals of recoveries",
 	tables.NodesSNPTCB:          "rule for firmware",
 	tables.NodesSNPUVM:          "rule for firmware",

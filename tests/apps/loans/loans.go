@@ -1,5 +1,5 @@
-// Package loans is the sample js-apps/loans in Go: banks decide on loans with what all of them know
-// about a customer. No bank sees the books of another, nor the model.
+// Package loans has the routes of the sample js-apps/loans in Go, to test how such an application
+// asks a model. It lacks that sample's defences against a rival bank.
 package loans
 
 import (

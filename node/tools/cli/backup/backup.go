@@ -86,6 +86,7 @@ func (a app) runCmd() *cobra.Command {
 		"address of a node to copy from, or of several, separated by commas; CONCORDAT_URL is the default if set")
 	f.target.addFlags(c, a.Env, &f.cert)
 	f.limits.addFlags(c)
+	cmdutil.AddReaderFlag(c)
 	cmdutil.UseProfile(c)
 	return c
 }
@@ -280,6 +281,7 @@ func (a app) verifyCmd() *cobra.Command {
 		},
 	}
 	scrub.addFlags(c)
+	cmdutil.AddReaderFlag(c)
 	f.addFlags(c, a.Env)
 	return c
 }

@@ -35,6 +35,7 @@ type watchFlags struct {
 
 func (f *watchFlags) addFlags(c *cobra.Command) {
 	f.signer.AddFlags(c)
+	cmdutil.AddReaderFlag(c)
 	c.Flags().StringVar((*string)(&f.KeyFile), "follower-key", "",
 		"the follower's own private key, which takes the place of the member's once the member has named it (default: DIR_privk.pem, beside the folder)")
 	c.Flags().StringArrayVar(&f.Exchanges, "roots", nil,

@@ -150,6 +150,9 @@ func writeCharter(w io.Writer, c *founding.Charter, own string) {
 		r.CertificateDays, r.RenewalDays)
 	line("recovery", "after a power cut, the followers of more than half of the members open the service")
 	line("authority", "one certificate for clients, across recoveries, for %d days", r.AuthorityDays)
+	if r.Closed {
+		line("strangers", "get no ledger files, snapshots, keyring or metrics")
+	}
 	if c.Builtin != "" {
 		line("application", "%s, built in%s", c.Builtin, builtinDefaults[c.Builtin])
 	}

@@ -22,6 +22,7 @@ type serviceFlags struct {
 	threshold              int
 	platform, constitution string
 	builtin                string
+	closed                 bool
 	code                   founding.Code
 }
 
@@ -52,6 +53,7 @@ func (a app) serviceCmd(offered native.Builtins) *cobra.Command {
 		"how many members' shares open the private ledger (default: more than half)")
 	flags.StringVar(&f.constitution, "constitution", "", "file with the constitution (default: this program's)")
 	flags.StringVar(&f.platform, "platform", "Virtual", "of all nodes: SNP, AzureSNP, SGX, TDX, or Virtual, which protects nothing")
+	flags.BoolVar(&f.closed, "closed", false, "give ledger files, snapshots, keyring and metrics only to members, followers, operators and voted readers")
 	flags.StringVar(&f.builtin, "builtin", "", "open the service with this built-in application: transparency or ledger")
 	flags.StringVar(&f.code.Measurement, "measurement", "", "of the nodes' code, on SEV-SNP, SGX or TDX")
 	flags.StringVar(&f.code.HostData, "host-data", "",
@@ -135,6 +137,7 @@ func (a app) runService(c *cobra.Command, f *serviceFlags, cardFiles []string) e
 	if err != nil {
 		return err
 	}
+	charter.Rules.Closed = f.closed
 	charter.Rules.FollowerKeys = constitution.HasAction(text, "set_follower_keys")
 	member, err := loadMember(folder.Profile, cmdutil.CredentialReader(c))
 	if err != nil {

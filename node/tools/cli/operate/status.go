@@ -58,6 +58,7 @@ func StatusCommand(base *cmdutil.App) *cobra.Command {
 		"your follower's folder, or none; CONCORDAT_MEMORY is the default if set")
 	c.Flags().BoolVar(&r.probe, "probe", false, "give each node real work, at its published address")
 	r.wait.AddFlags(c, "all is well")
+	cmdutil.AddReaderFlag(c)
 	return c
 }
 
@@ -150,6 +151,7 @@ func writeSummary(w io.Writer, s *health.Summary) {
 		{"Certificates:", s.Certificates}, {"You:", s.You}, {"Fingerprint:", s.Fingerprint},
 		{"Time:", s.Time}, {"Jobs:", s.Jobs}, {"Firmware:", s.Firmware}, {"Keyring:", s.Keyring},
 		{"Storage:", s.Storage}, {"Recovered:", s.Recovered}, {"Engine:", s.Engine},
+		{"Strangers:", s.Strangers},
 	}) {
 		if row[1] != "" {
 			fmt.Fprintf(w, "%-13s %s\n", row[0], row[1])

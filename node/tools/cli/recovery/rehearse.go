@@ -3,6 +3,7 @@ package recovery
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/ledger/keys"
+	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/recoveryplan"
 )
@@ -79,6 +81,7 @@ func (a app) runRehearsal(ctx context.Context, f *rehearseFlags, dir string) err
 		}
 		o.Members = append(o.Members, m)
 	}
+	ctx = withMembersAsReaders(ctx, o.Members)
 	if o.Binary, err = os.Executable(); err != nil {
 		return err
 	}
@@ -133,6 +136,20 @@ func (f *rehearseFlags) loadMember(name string) (*recoveryplan.Member, error) {
 		return nil, err
 	}
 	return recoveryplan.LoadVaultMember(name, sign)
+}
+
+// withMembersAsReaders is for the copy of a closed service, whose sandbox is closed too.
+func withMembersAsReaders(ctx context.Context, members []*recoveryplan.Member) context.Context {
+	if len(members) == 0 {
+		return ctx
+	}
+	return client.WithReaders(ctx, func(yield func(*tls.Certificate) bool) {
+		for _, m := range members {
+			if identity, err := m.Identity(ctx); err == nil && !yield(identity) {
+				return
+			}
+		}
+	})
 }
 
 // printStep prints each step when it ends, for people who wait. The report has all steps again.

@@ -1,0 +1,66 @@
+// Package readers decides who may fetch the files and metrics of a service that members have closed
+// to strangers (docs/spec/confidential.md). The package is pure.
+package readers
+
+import (
+	"crypto/x509"
+	"slices"
+
+	"concordat/governance/followerkey"
+	"concordat/governance/organisation"
+	"concordat/governance/tables"
+	"concordat/ledger/keys"
+	"concordat/ledger/kv"
+)
+
+// IsClosed reports whether members voted set_closed_service.
+func IsClosed(tx *kv.Tx) bool { return tx.Map(tables.ClosedServiceTable).Has(tables.Z8) }
+
+// Admits reports whether a certificate is an operator's, or has the key of a member, a follower or
+// a voted reader. A follower has no certificate until it has read the ledger, so the key counts.
+func Admits(tx *kv.Tx, cert *x509.Certificate) bool {
+	id := keys.CertKeyID(cert)
+	hasKey := func(text string) bool {
+		known, err := keys.ParseCertPEM([]byte(text))
+		return err == nil && keys.CertKeyID(known) == id
+	}
+	for _, member := range tables.MemberCerts.Keys(tx) {
+		own, _ := tables.MemberCerts.PEM(tx, member)
+		if follower, _ := followerkey.InForce(tx, member); hasKey(follower.Cert) || hasKey(own) {
+			return true
+		}
+	}
+	if isMembersOperator(tx, keys.CertID(cert.Raw)) {
+		return true
+	}
+	isVoted := isNamedOperator(tx, keys.CertID(cert.Raw))
+	tables.Readers.EachReadable(tx, func(_ string, r tables.Reader) {
+		isVoted = isVoted || hasKey(r.Cert)
+	})
+	return isVoted && !isRevoked(tx, cert)
+}
+
+func isMembersOperator(tx *kv.Tx, id string) (found bool) {
+	tables.Members.EachReadable(tx, func(member string, m tables.MemberInfo) {
+		found = found || organisation.FromMember(member, m.MemberData).OperatorID == id
+	})
+	return found
+}
+
+// isNamedOperator is for services whose members have no records of organisations.
+func isNamedOperator(tx *kv.Tx, id string) bool {
+	rule, _, _ := tables.ReplacingNodes.Get(tx) // a rule that cannot be read names nobody
+	found := slices.Contains(rule.Operators, id)
+	tables.Nodes.EachReadable(tx, func(_ string, n tables.NodeInfo) {
+		found = found || n.Status == tables.NodeTrusted && n.Operator == id
+	})
+	return found
+}
+
+// isRevoked reports whether a key has left with a member.
+func isRevoked(tx *kv.Tx, cert *x509.Certificate) bool {
+	digests := organisation.KeyDigests(string(keys.CertPEM(cert.Raw)))
+	return slices.ContainsFunc(tables.ReadFormer(tx), func(f organisation.Former) bool {
+		return slices.ContainsFunc(digests, func(d string) bool { return f.Revoked[d] != "" })
+	})
+}

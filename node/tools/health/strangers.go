@@ -1,0 +1,22 @@
+package health
+
+import (
+	"context"
+
+	"concordat/node/client"
+)
+
+// fetchClosed asks only on hardware, since the virtual platform keeps no secret anyway. A node
+// before 0.6.0 does not answer, and cannot be closed.
+func (f *Facts) fetchClosed(ctx context.Context, c *client.Client) {
+	var rule struct{ Closed bool }
+	f.IsOpenToStrangers = f.Upgrade.listsHardware &&
+		c.GetJSON(ctx, "/node/service/readers", &rule) == nil && !rule.Closed
+}
+
+// noteStrangers is advice, and no problem: a ledger may be meant for the public.
+func (s *Summary) noteStrangers(f *Facts) {
+	if f.IsOpenToStrangers {
+		s.Strangers = "may fetch ledger files, snapshots, keyring and metrics; unless you mean that, propose `concordat gov new set_closed_service --vote`"
+	}
+}
