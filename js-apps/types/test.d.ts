@@ -79,7 +79,24 @@ declare module "concordat:test" {
     text: string;
   }
 
+  /** Registers its own callers, and sends requests. It gets the app on an empty ledger. */
+  type Scenario = (service: Service) => unknown;
+
+  /**
+   * A reader of the "ledger" sees the number and sizes of entries, claims digests and public writes.
+   * A "host" also sees the sizes of rows, requests and responses, metrics and the log. A caller is a
+   * host who also gets the answers and events of a user, member, organisation or subject.
+   */
+  type Observer = "ledger" | "host" | { caller: string };
+
   namespace assert {
+    /** Fails with the first difference that the observer sees. The first scenario runs twice. */
+    function alike(
+      first: Scenario,
+      second: Scenario,
+      options: { observer: Observer },
+      message?: string,
+    ): void;
     function ok(value: unknown, message?: string): asserts value;
     /** These two compare with Object.is. */
     function equal(actual: unknown, expected: unknown, message?: string): void;

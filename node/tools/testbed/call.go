@@ -38,6 +38,10 @@ type Response struct {
 	Body    []byte
 	// Claims is the digest that the handler bound to its transaction; zero for none.
 	Claims ledger.Digest
+
+	// A host sees these.
+	requestBytes, wireBytes int
+	countedAs               string
 }
 
 const (
@@ -49,6 +53,10 @@ const (
 // Call sends a request. After a 202 with retry-after that wrote nothing it sends it again, as
 // clients do while a node reads its ledger.
 func (s *Service) Call(c *Caller, r Request) (*Response, error) {
+	if t := s.trace; t != nil {
+		t.requests++
+		defer t.during(fmt.Sprintf("request %d, %s %.200s", t.requests, r.Method, r.Target))()
+	}
 	deadline := time.Now().Add(historyTimeout)
 	for s.indexLags() && time.Now().Before(deadline) {
 		time.Sleep(pollInterval)
@@ -61,7 +69,8 @@ func (s *Service) Call(c *Caller, r Request) (*Response, error) {
 		}
 		pending := response.Status == http.StatusAccepted && response.Headers["retry-after"] != ""
 		if !pending || s.ledger.Last() != before || time.Until(deadline) < backoff {
-			return response, nil
+			s.trace.noteExchange(c, response)
+			return response, s.noteEvents()
 		}
 		time.Sleep(backoff)
 	}
@@ -81,6 +90,7 @@ func (s *Service) send(c *Caller, r Request) (*Response, error) {
 	var out server.Response
 	out.Reset()
 	s.ledger.lastClaims = ledger.Digest{}
+	counted := s.countAnswers()
 	s.frontend.Handle(s.ctx, server.NewSession(&server.Interface{}, "", c.certDER), request, &out)
 	for out.Later != nil {
 		later := out.Later
@@ -99,6 +109,9 @@ func (s *Service) send(c *Caller, r Request) (*Response, error) {
 	}
 	for _, f := range out.Fields {
 		response.Headers[f.Name] = f.Value
+	}
+	if s.trace != nil {
+		s.measure(response, request, &out, counted)
 	}
 	response.Claims, err = s.handlerClaims(out.Get(answer.Header))
 	return response, errors.Join(err, s.ctx.Err())

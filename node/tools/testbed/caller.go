@@ -27,8 +27,9 @@ type Caller struct {
 	// Authorization is the value of that header, for the bearer of a token.
 	Authorization string `json:"authorization"`
 
-	key     *keys.PrivateKey
-	certDER []byte
+	key          *keys.PrivateKey
+	certDER      []byte
+	organisation string
 }
 
 // defaultIssuer is the claim iss of a token without one.
@@ -60,10 +61,15 @@ func (s *Service) Member(name string, data []byte) (*Caller, error) {
 }
 
 func (s *Service) ensureHolder(accountPrefix, name string) (*Caller, error) {
-	holder := accountPrefix + "/" + name
-	if known := s.holders[holder]; known != nil {
-		return known, nil
+	c, err := remember(s.keys, accountPrefix+"/"+name,
+		func() (*Caller, error) { return newHolder(accountPrefix, name) })
+	if err == nil {
+		s.trace.noteCaller(c, name)
 	}
+	return c, err
+}
+
+func newHolder(accountPrefix, name string) (*Caller, error) {
 	key, certPEM, err := keys.NewIdentity(rand.Reader, elliptic.P256(), name, always)
 	if err != nil {
 		return nil, fmt.Errorf("the name %q: %w", name, err)
@@ -73,8 +79,7 @@ func (s *Service) ensureHolder(accountPrefix, name string) (*Caller, error) {
 		return nil, err
 	}
 	id := keys.CertID(cert.Raw)
-	s.holders[holder] = &Caller{ID: id, Account: accountPrefix + id, key: key, certDER: cert.Raw}
-	return s.holders[holder], nil
+	return &Caller{ID: id, Account: accountPrefix + id, key: key, certDER: cert.Raw}, nil
 }
 
 // Token returns the bearer of a token with these claims, and makes the service trust its issuer.
@@ -99,6 +104,7 @@ func (s *Service) Token(claims map[string]any) (*Caller, error) {
 	}
 	subject, _ := all["sub"].(string)
 	c := &Caller{Account: jwt.Account(name, name, subject), Authorization: "Bearer " + token}
+	s.trace.noteCaller(c, subject)
 	return c, s.trustIssuer(&issuer)
 }
 

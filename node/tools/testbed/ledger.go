@@ -34,6 +34,7 @@ type memoryLedger struct {
 	index   *index.Index
 	now     func() time.Time
 	secret  *secret.Secret
+	trace   *trace
 	identity
 
 	tree merkle.Frontier
@@ -49,11 +50,9 @@ type memoryLedger struct {
 	}
 }
 
-func newMemoryLedger(now func() time.Time) (l *memoryLedger, err error) {
+func newMemoryLedger(now func() time.Time, id identity, t *trace) (l *memoryLedger, err error) {
 	l = &memoryLedger{now: now, tree: merkle.New(), leaves: []ledger.Digest{{}}}
-	if l.identity, err = newIdentity(); err != nil {
-		return nil, err
-	}
+	l.identity, l.trace = id, t
 	if l.secret, err = secret.Generate(rand.Reader); err != nil {
 		return nil, err
 	}
@@ -80,10 +79,13 @@ func (l *memoryLedger) Submit(tx *kv.Tx, o frontend.SubmitOptions) (ledger.TxID,
 		evidence := ledger.CommitEvidence(id, l.secret.CommitNonce(id))
 		claims = answer.Stamp(claims, ledger.CommitEvidenceDigest(evidence))
 	}
+	l.trace.noteEntry(tx, claims)
 	if err := l.appendEntry(claims, tx.WriteSet()); err != nil {
 		return ledger.TxID{}, err
 	}
-	l.lastClaims = o.Claims
+	if !o.RandomClaims {
+		l.lastClaims = o.Claims
+	}
 	return id, l.appendSignature()
 }
 
@@ -110,7 +112,7 @@ func (l *memoryLedger) appendEntry(claims ledger.Digest, ws ledger.WriteSet) err
 // appendSignature commits what it signs.
 func (l *memoryLedger) appendSignature() error {
 	id, root := l.nextID(), l.tree.Root()
-	signature, err := l.nodeKey.SignDigestDER(rand.Reader, root[:])
+	signature, err := l.signRoot(root)
 	if err != nil {
 		return err
 	}
@@ -136,6 +138,15 @@ func (l *memoryLedger) appendSignature() error {
 	l.history.Signed(id.Seqno)
 	l.store.Commit(id.Seqno)
 	return nil
+}
+
+// signRoot returns signatures of one length, so that no receipt differs in size by chance.
+func (l *memoryLedger) signRoot(root ledger.Digest) (signature []byte, err error) {
+	const commonestSize = 71
+	for err == nil && len(signature) != commonestSize {
+		signature, err = l.nodeKey.SignDigestDER(rand.Reader, root[:])
+	}
+	return signature, err
 }
 
 func singleRow(table string, value []byte) ledger.MapWrites {

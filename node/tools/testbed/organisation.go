@@ -19,43 +19,46 @@ func (s *Service) OrgCaller(organisation, commonName string) (*Caller, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the organisation %q: %w", organisation, err)
 	}
-	client, err := issue(&x509.Certificate{
-		Subject:     pkix.Name{CommonName: commonName},
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-	}, authority)
+	holder := organisation + "/" + commonName
+	s.issued[holder]++
+	client, err := remember(s.keys, fmt.Sprint("issued/", holder, "/", s.issued[holder]),
+		func() (*keys.Issuer, error) {
+			return issue(&x509.Certificate{
+				Subject:     pkix.Name{CommonName: commonName},
+				ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+			}, authority)
+		})
 	if err != nil {
 		return nil, err
 	}
-	return &Caller{
+	c := &Caller{
 		ID:      keys.CertID(client.Cert.Raw),
 		Account: orgcert.Account(organisation, client.Cert.Subject),
-		key:     client.Key, certDER: client.Cert.Raw,
-	}, nil
+		key:     client.Key, certDER: client.Cert.Raw, organisation: organisation,
+	}
+	s.trace.noteCaller(c, organisation, commonName)
+	return c, nil
 }
 
 func (s *Service) ensureAuthority(name string) (*keys.Issuer, error) {
-	holder := "authority/" + name
-	if known := s.holders[holder]; known != nil {
-		cert, err := x509.ParseCertificate(known.certDER)
-		return &keys.Issuer{Key: known.key, Cert: cert}, err
-	}
-	root, err := issue(&x509.Certificate{
-		Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true,
-	}, nil)
+	root, err := remember(s.keys, "authority/"+name, func() (*keys.Issuer, error) {
+		return issue(&x509.Certificate{
+			Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true,
+		}, nil)
+	})
 	if err != nil {
 		return nil, err
 	}
-	err = s.Update(func(tx *kv.Tx) error {
+	return root, s.Update(func(tx *kv.Tx) error {
+		if tx.Map(tables.OrgAuthoritiesTable).Has([]byte(name)) {
+			return nil
+		}
 		text := string(keys.CertPEM(root.Cert.Raw))
 		if err := tables.OrgAuthorities.Put(tx, name, text); err != nil {
 			return err
 		}
 		return orgcert.CheckVote(tx, name, s.Now())
 	})
-	if err == nil {
-		s.holders[holder] = &Caller{key: root.Key, certDER: root.Cert.Raw}
-	}
-	return root, err
 }
 
 // issue makes a key and its certificate, which is self-signed without an issuer.

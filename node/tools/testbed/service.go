@@ -9,7 +9,9 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -35,6 +37,8 @@ import (
 type Config struct {
 	Bundle *bundle.Bundle
 	Native native.Build
+	// Models has the files of ONNX models by name, for an application in JavaScript.
+	Models map[string][]byte
 	// Log gets what the node would log, with the details of exceptions.
 	Log *slog.Logger
 }
@@ -50,18 +54,30 @@ type Service struct {
 	keyring  erasure.Node
 	frontend *frontend.Frontend
 	log      *slog.Logger
-	clock    atomic.Int64       // milliseconds since 1970
-	holders  map[string]*Caller // of certificates, by role and name
+	clock    atomic.Int64 // milliseconds since 1970
+	keys     keyCache
+	issued   map[string]int // certificates of organisations, by name and subject
+	trace    *trace
 }
 
 var discardLog = slog.New(slog.DiscardHandler)
 
 // Start deploys an application on an empty ledger. Unless it fails, the caller must call Close.
-func Start(ctx context.Context, c Config) (s *Service, err error) {
-	s = &Service{apps: api.NewApps(), holders: map[string]*Caller{}, models: memoryModels{}}
+func Start(ctx context.Context, c Config) (*Service, error) {
+	return start(ctx, c, keyCache{}, nil)
+}
+
+func start(ctx context.Context, c Config, keys keyCache, t *trace) (*Service, error) {
+	id, err := remember(keys, "service", newIdentity)
+	if err != nil {
+		return nil, err
+	}
+	s := &Service{
+		apps: api.NewApps(), models: memoryModels{}, keys: keys, issued: map[string]int{}, trace: t,
+	}
 	s.keyring = newMemoryKeyring()
 	s.clock.Store(startTime.UnixMilli())
-	if s.ledger, err = newMemoryLedger(s.Now); err != nil {
+	if s.ledger, err = newMemoryLedger(s.Now, id, t); err != nil {
 		return nil, err
 	}
 	s.ctx, s.stop = context.WithCancel(ctx)
@@ -84,15 +100,23 @@ func (s *Service) deploy(c Config) error {
 	if err := s.Update(func(tx *kv.Tx) error { return s.writeGenesis(tx, c.Bundle) }); err != nil {
 		return err
 	}
+	for _, name := range slices.Sorted(maps.Keys(c.Models)) {
+		if err := s.SetModel(name, c.Models[name]); err != nil {
+			return err
+		}
+	}
 	actor, err := s.newActor(c)
 	if err != nil {
 		return err
 	}
-	front, err := frontend.New(frontend.Config{
+	config := frontend.Config{
 		Actors: []frontend.Actor{actor}, Ledger: func() frontend.Ledger { return s.ledger },
 		Receipt: s.ledger.history.Receipt, Clock: s.readClock, Erasure: s.keyring, Log: c.Log,
-		Observe: func(*frontend.Context) {}, // as in a sandbox, the log then has a panic's value
-	})
+	}
+	if s.trace == nil { // as in a sandbox, the log then has everything
+		config.Observe = func(*frontend.Context) {}
+	}
+	front, err := frontend.New(config)
 	if err != nil {
 		return err
 	}
@@ -112,7 +136,7 @@ func (s *Service) newActor(c Config) (frontend.Actor, error) {
 	}
 	if c.Native == nil {
 		h.Models = &models.Service{Store: s.models, Random: rand.Reader}
-		scripts := js.New(js.Config{Host: h, Apps: s.apps, Clock: s.Now, Trace: true})
+		scripts := js.New(js.Config{Host: h, Apps: s.apps, Clock: s.Now, Trace: s.trace == nil})
 		return frontend.Actor{Name: "app", Dynamic: scripts}, nil
 	}
 	a, err := c.Native(h)
@@ -124,7 +148,8 @@ func (s *Service) newActor(c Config) (frontend.Actor, error) {
 
 // writeGenesis writes the rows that the default constitution would. b may be nil.
 func (s *Service) writeGenesis(tx *kv.Tx, b *bundle.Bundle) error {
-	tx.Map(tables.JSRuntimeOptions).Put(tables.Z8, []byte(`{"log_exception_details":true}`))
+	options := fmt.Appendf(nil, `{"log_exception_details":%t}`, s.trace == nil)
+	tx.Map(tables.JSRuntimeOptions).Put(tables.Z8, options)
 	if b == nil {
 		return nil
 	}

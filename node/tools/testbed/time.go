@@ -67,8 +67,9 @@ func (s *Service) runJob(job jobs.Job) (JobRun, error) {
 	if err := s.completeErasures(); err != nil { // the job may ask for their status
 		return JobRun{}, err
 	}
+	defer s.trace.during("the job " + job.Path)()
 	r, err := s.frontend.RunJob(s.ctx, job)
-	if err = errors.Join(err, s.ctx.Err()); err != nil {
+	if err = errors.Join(err, s.noteEvents(), s.ctx.Err()); err != nil {
 		return JobRun{}, err
 	}
 	return JobRun{job.Path, r.Done, r.Status, string(r.Body)}, s.frontend.PlanJobs(s.ctx)

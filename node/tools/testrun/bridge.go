@@ -1,6 +1,7 @@
 package testrun
 
 import (
+	"context"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -16,8 +17,13 @@ import (
 
 // bridge lets harness.js use a service. Each function gets one bridgeArgs in JSON.
 type bridge struct {
-	service *testbed.Service
-	callers []*testbed.Caller // the first is anonymous
+	ctx    context.Context
+	config testbed.Config
+	// service is the test's own, or that of a scenario of comparison.
+	service, own *testbed.Service
+	comparison   *testbed.Comparison
+	callers      []*testbed.Caller  // the first is anonymous
+	homes        []*testbed.Service // of each caller
 	// readBundle reads another version of the application.
 	readBundle func(path string) (*bundle.Bundle, error)
 }
@@ -33,26 +39,49 @@ type bridgeArgs struct {
 	Key, Value []byte
 
 	Organisation string
+	Observer     testbed.Observer
 }
 
-func newBridge(s *testbed.Service, read func(string) (*bundle.Bundle, error)) *bridge {
-	return &bridge{s, []*testbed.Caller{{}}, read}
+// newBridge starts the service of a test. Unless it fails, the caller must call close.
+func newBridge(ctx context.Context, c testbed.Config,
+	read func(string) (*bundle.Bundle, error)) (*bridge, error) {
+	s, err := testbed.Start(ctx, c)
+	return &bridge{
+		ctx: ctx, config: c, service: s, own: s, readBundle: read,
+		callers: []*testbed.Caller{{}}, homes: []*testbed.Service{nil},
+	}, err
 }
+
+func (b *bridge) now() time.Time { return b.service.Now() }
 
 func (b *bridge) globals() api.Globals {
-	s, functions := b.service, map[string]api.Native{}
+	functions := map[string]api.Native{}
 	for name, f := range map[string]func(bridgeArgs) (any, error){
-		"user":    func(a bridgeArgs) (any, error) { return b.addCaller(s.User(a.Name, a.Data)) },
-		"member":  func(a bridgeArgs) (any, error) { return b.addCaller(s.Member(a.Name, a.Data)) },
-		"token":   func(a bridgeArgs) (any, error) { return b.addCaller(s.Token(a.Claims)) },
-		"events":  func(a bridgeArgs) (any, error) { return s.Events(b.callers[a.Caller]) },
-		"setTime": func(a bridgeArgs) (any, error) { return s.SetTime(time.UnixMilli(a.Millis)) },
-		"call":    b.call,
-		"get":     b.getRow,
-		"set":     b.setRow,
-		"deploy":  b.deploy,
+		"user": func(a bridgeArgs) (any, error) {
+			return b.addCaller(b.service.User(a.Name, a.Data))
+		},
+		"member": func(a bridgeArgs) (any, error) {
+			return b.addCaller(b.service.Member(a.Name, a.Data))
+		},
+		"token": func(a bridgeArgs) (any, error) {
+			return b.addCaller(b.service.Token(a.Claims))
+		},
+		"events": func(a bridgeArgs) (any, error) {
+			return b.service.Events(b.callers[a.Caller])
+		},
+		"setTime": func(a bridgeArgs) (any, error) {
+			return b.service.SetTime(time.UnixMilli(a.Millis))
+		},
+		"call":            b.call,
+		"get":             b.getRow,
+		"set":             b.setRow,
+		"deploy":          b.deploy,
+		"beginComparison": b.beginComparison,
+		"beginScenario":   b.beginScenario,
+		"endScenario":     b.endScenario,
+		"difference":      func(bridgeArgs) (any, error) { return b.comparison.Difference(), nil },
 		"orgCaller": func(a bridgeArgs) (any, error) {
-			return b.addCaller(s.OrgCaller(a.Organisation, a.Name))
+			return b.addCaller(b.service.OrgCaller(a.Organisation, a.Name))
 		},
 	} {
 		functions[name] = func(_ *kv.Tx, texts []string) (any, error) {
@@ -60,6 +89,9 @@ func (b *bridge) globals() api.Globals {
 			err := json.Unmarshal([]byte(strings.Join(texts, "")), &a)
 			if err != nil || a.Caller < 0 || a.Caller >= len(b.callers) {
 				return nil, errors.New(name + " got a value of a wrong type: see types/test.d.ts")
+			}
+			if a.Caller > 0 && b.homes[a.Caller] != b.service {
+				return nil, errors.New("this caller is of another service: register callers inside each scenario")
 			}
 			return f(a)
 		}
@@ -71,7 +103,7 @@ func (b *bridge) addCaller(c *testbed.Caller, err error) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.callers = append(b.callers, c)
+	b.callers, b.homes = append(b.callers, c), append(b.homes, b.service)
 	return []any{len(b.callers) - 1, c}, nil
 }
 

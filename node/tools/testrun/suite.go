@@ -4,11 +4,13 @@
 package testrun
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -17,6 +19,8 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/js-apps/bundle"
+	"concordat/js-apps/onnx"
+	"concordat/ledger/base/textfile"
 	"concordat/ledger/kv"
 	"concordat/node/tools/dev/sourcemap"
 	"concordat/node/tools/testbed"
@@ -29,6 +33,7 @@ type Suite struct {
 
 	dir               string
 	bundle            *bundle.Bundle
+	models            map[string][]byte
 	files             []string // names of modules
 	modules           moduleSet
 	appMaps, testMaps *sourcemap.Files
@@ -51,7 +56,31 @@ func Load(ctx context.Context, dir string, b *bundle.Bundle) (*Suite, error) {
 	if err := s.loadTests(ctx); err != nil {
 		return nil, errors.New(s.testMaps.Trace(err.Error()))
 	}
-	return s, nil
+	return s, s.loadModels(ctx)
+}
+
+// maxModelBytes bounds a model, since each test loads it anew.
+const maxModelBytes = 16 << 20
+
+// loadModels reads the files that `concordat dev` would deploy. It leaves out those that are too
+// large or do not load: only a test that asks such a model fails.
+func (s *Suite) loadModels(ctx context.Context) error {
+	s.models = map[string][]byte{}
+	files, _ := os.ReadDir(filepath.Join(s.dir, "models")) // most applications have none
+	for _, f := range files {
+		name, isModel := strings.CutSuffix(f.Name(), ".onnx")
+		if !isModel {
+			continue
+		}
+		file, err := textfile.ReadBounded(filepath.Join(s.dir, "models", f.Name()), maxModelBytes)
+		if err == nil {
+			_, err = onnx.Load(ctx, bytes.NewReader(file), int64(len(file)), onnx.Limits{})
+		}
+		if err == nil {
+			s.models[name] = file
+		}
+	}
+	return ctx.Err()
 }
 
 func loadSourceMaps(dir string, b *bundle.Bundle) *sourcemap.Files {
@@ -121,22 +150,21 @@ func (s *Suite) callHarness(ctx context.Context, function, file string,
 	output := &outputLog{maps: s.appMaps}
 	serviceCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	service, err := testbed.Start(serviceCtx,
-		testbed.Config{Bundle: s.bundle, Log: slog.New(output)})
+	bridge, err := newBridge(serviceCtx,
+		testbed.Config{Bundle: s.bundle, Models: s.models, Log: slog.New(output)},
+		func(path string) (*bundle.Bundle, error) { return s.readVersion(path, output) })
 	if err != nil {
 		return r, nil, err
 	}
 	timer := time.AfterFunc(s.Timeout, cancel) // the engine's own limit cannot end a long call
 	defer timer.Stop()
 	apps, store := api.NewApps(), kv.NewMemory()
-	apps.Globals = newBridge(service, func(path string) (*bundle.Bundle, error) {
-		return s.readVersion(path, output)
-	}).globals()
-	host := &api.Host{Tx: store.Begin(), WebGlobals: true, Clock: service.Now, Restrict: denyTables}
+	apps.Globals = bridge.globals()
+	host := &api.Host{Tx: store.Begin(), WebGlobals: true, Clock: bridge.now, Restrict: denyTables}
 	defer func() {
 		apps.Close()
 		host.Tx.Release()
-		err = errors.Join(err, store.Close(), service.Close())
+		err = errors.Join(err, store.Close(), bridge.close())
 	}()
 	host.Log = func(_ slog.Level, tag, line string) {
 		if tag == "app" {

@@ -111,8 +111,9 @@ func tsc(t *testing.T, root string, files []string) string {
 		"compilerOptions": map[string]any{
 			"checkJs": true, "types": []string{"node"}, "typeRoots": []string{modules + "/@types"},
 			"paths": map[string]any{
-				"*":           []string{modules + "/*"},
-				"concordat/*": []string{modules + "/concordat/dist/src/*"},
+				"*":                 []string{modules + "/*"},
+				"concordat/*":       []string{modules + "/concordat/dist/src/*"},
+				"concordat:harness": []string{own + "/node/tools/testrun/js/harness.js"},
 			},
 		},
 	}))

@@ -1,5 +1,9 @@
 // The assertions of "concordat:test".
 
+import { findDifference } from "concordat:harness";
+
+/** @import {Observer, Scenario} from "concordat:test" */
+
 class AssertionError extends Error {
   /** @override */
   name = "AssertionError";
@@ -83,4 +87,18 @@ export function throws(run, pattern = /^/, message = undefined) {
     return;
   }
   fail("nothing was thrown", message);
+}
+
+/**
+ * @param {Scenario} first @param {Scenario} second @param {{observer: Observer}} options
+ * @param {string} [message]
+ */
+export function alike(first, second, options, message) {
+  const observer = options?.observer;
+  const caller = typeof observer === "object" ? observer?.caller : undefined;
+  if (observer !== "ledger" && observer !== "host" && !caller) {
+    throw new TypeError('alike needs {observer}, which is "ledger", "host" or {caller: NAME}');
+  }
+  const difference = findDifference(first, second, { host: observer !== "ledger", caller });
+  if (difference) fail(difference, message);
 }

@@ -1,7 +1,7 @@
 // Collects the tests of a file, and runs one. js-apps/types/test.d.ts says what tests see, and
 // bridge.go has the other side.
 
-/** @import {Caller, RequestOptions, Service} from "concordat:test" */
+/** @import {Caller, RequestOptions, Scenario, Service} from "concordat:test" */
 
 /** @type {Record<string, (args: string) => any>} */
 const bridge = Reflect.get(globalThis, "testBridge");
@@ -38,6 +38,27 @@ export async function runTest({ path, query }) {
   running = true;
   await tests[Number(query)].run(service);
   return {};
+}
+
+/**
+ * Returns the first difference that an observer sees, or "".
+ * @param {Scenario} first @param {Scenario} second
+ * @param {{host?: boolean, caller?: string}} observer
+ * @returns {string}
+ */
+export function findDifference(first, second, observer) {
+  callBridge("beginComparison", { observer });
+  for (const scenario of [first, second, first]) {
+    let mistake;
+    callBridge("beginScenario", {});
+    try {
+      if (scenario(service) instanceof Promise) throw new TypeError("A scenario cannot be async");
+    } finally {
+      mistake = callBridge("endScenario", {});
+    }
+    if (mistake) throw new Error(mistake);
+  }
+  return callBridge("difference", {});
 }
 
 /** @param {string} name @param {object} args */
