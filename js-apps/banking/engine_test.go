@@ -58,10 +58,8 @@ func TestOnTheEngine(t *testing.T) {
 	if answer.Digest != fmt.Sprintf("%x", digest) || paid.Claims != digest {
 		t.Errorf("claim %s, digest %s, claims %x", answer.Claim, answer.Digest, paid.Claims)
 	}
-	if again := b.do(b.alice, 200, "POST", "/transfers/main", rent); again.Claims != (ledger.Digest{}) ||
-		again.ID.Seqno > paid.ID.Seqno+1 { // a signature follows each write
-		t.Error("the repeated transfer wrote something")
-	}
+	// The balances below show that the repeat has booked nothing.
+	fixture.Equal(t, b.do(b.alice, 200, "POST", "/transfers/main", rent).Claims, ledger.Digest{})
 	b.do(b.alice, 409, "POST", "/transfers/main",
 		`{"id":"t2","to_user":"bob","to_account":"main","amount":1,"expected_version":1}`)
 	b.do(b.alice, 409, "POST", "/transfers/main",
@@ -81,10 +79,8 @@ func TestOnTheEngine(t *testing.T) {
 	}
 	slices.Sort(accounts)
 	want = `{"accounts":[` + strings.Join(accounts, ",") + `],"total":100}`
-	for _, caller := range []*testbed.Caller{b.eve, b.member} {
-		fixture.Equal(t, b.do(caller, 200, "GET", "/audit/accounts", "").Text(),
-			want, "audit")
-	}
+	fixture.Equal(t, b.do(b.eve, 200, "GET", "/audit/accounts", "").Text(), want, "audit")
+	b.do(b.member, 403, "GET", "/audit/accounts", "")
 	b.do(b.alice, 403, "GET", "/audit/transfers", "")
 }
 

@@ -42,3 +42,12 @@ func TestTheDebtsAtAllBanksDecide(t *testing.T) {
 		}
 	}
 }
+
+func TestAQuestionCountsAlthoughItsRunFails(t *testing.T) {
+	a := sample.Start(t, App()) // without its model
+	bank, loan := a.AddUser("a", "null"), `{"customer":"c","amount":1,"income":1}`
+	for range 10 {
+		a.Expect(bank, 500, "PUT", "/loans/1", loan)
+	}
+	a.Expect(bank, 429, "PUT", "/loans/1", loan)
+}

@@ -56,7 +56,10 @@ concordat follow ledger --service-cert service_cert.pem --to copy --allow virtua
   --once --uncommitted --feed - --kind governance | grep -o '"the constitution was[^"]*"'
 grep -q $(concordat app digest ../../js-apps/banking) march.html && echo "the report names the app"
 grep -q $(openssl dgst -sha256 -r rules.js | cut -c1-64) march.html && echo "and the rules"
-concordat call /app/audit/transfers --as member0 |
+ID=$(concordat gov new set_user_data --user user1_cert.pem --data role=auditor --vote \
+  --member-cert member0_cert.pem --member-key member0_privk.pem --output id)
+concordat gov vote $ID --member-cert member1_cert.pem --member-key member1_privk.pem
+concordat call /app/audit/transfers --as user1 |
   jq -r '.transfers | group_by(.from)[] | "\(.[0].from)|\(map(.amount) | add)"' > sums.txt
 sqlite3 audit.db 'select value_from, sum(value_amount) from transfers group by 1 order by 1' |
   diff - sums.txt && echo "the sums of each payer equal the app's"

@@ -91,10 +91,12 @@ function queryNumber(request, key, fallback, max) {
 // ts/host.ts
 var ccf = globalThis.ccf;
 var Table = class {
-  constructor(name2) {
+  constructor(name2, rowBytes = 512) {
     this.name = name2;
+    this.rowBytes = rowBytes;
   }
   name;
+  rowBytes;
   get(key) {
     const value = ccf.kv[this.name].get(ccf.strToBuf(key));
     return value === void 0 ? void 0 : ccf.bufToJsonCompatible(value);
@@ -103,7 +105,7 @@ var Table = class {
     return ccf.kv[this.name].has(ccf.strToBuf(key));
   }
   set(key, value) {
-    ccf.kv[this.name].set(ccf.strToBuf(key), ccf.jsonCompatibleToBuf(value));
+    ccf.kv[this.name].set(ccf.strToBuf(key), concordat.paddedJson(value, this.rowBytes));
   }
   // range lists rows in the order of their keys. It costs as much as the rows
   // that it returns, however many the table has.
@@ -123,9 +125,10 @@ function newSalt() {
 }
 
 // ts/model.ts
-var accounts = new Table("bank.accounts");
+var accounts = new Table("bank.accounts", 64);
 var lines = new Table("bank.lines");
-var transfers = new Table("bank.transfers");
+var transfers = new Table("bank.transfers", 640);
+var deposits = new Table("bank.deposits", 16);
 function accountKey(user, name2) {
   return `${user}/${name2}`;
 }
@@ -169,12 +172,16 @@ function book(key, account, amount2, transfer2, counterparty, reference2) {
   }
   const version = account.version + 1;
   lines.set(lineKey(key, version), { transfer: transfer2, counterparty, amount: amount2, balance: balance2, reference: reference2 });
-  const after = { balance: balance2, version };
-  accounts.set(key, after);
-  return after;
+  accounts.set(key, { balance: balance2, version });
 }
-function deposit(key, amount2, reference2) {
-  return book(key, find(key), amount2, "", "", reference2);
+var MAX_DEPOSITS = Math.floor(MAX_AMOUNT / 128);
+function deposit(member, key, amount2, reference2) {
+  const total = (deposits.get(member) ?? 0) + amount2;
+  if (total > MAX_DEPOSITS) {
+    throw badInput(`A member may deposit ${MAX_DEPOSITS} in all.`);
+  }
+  deposits.set(member, total);
+  book(key, find(key), amount2, "", "", reference2);
 }
 function pay(order, expected) {
   const earlier = transfers.get(order.id);
@@ -213,6 +220,9 @@ function userOf(request) {
   const caller = callerOf(request);
   return caller.account ?? namedUser(caller.id);
 }
+function memberOf(request) {
+  return callerOf(request).id;
+}
 function namedUser(id) {
   return mapId("public:ccf.gov.users.accounts", id);
 }
@@ -233,8 +243,8 @@ function requireMayPay(user) {
 }
 function requireAuditor(request) {
   const caller = callerOf(request);
-  if (caller.policy !== "member_cert" && dataOf(caller.id).role !== "auditor") {
-    throw forbidden("Only auditors and members may access this endpoint.");
+  if (caller.policy === "member_cert" || dataOf(caller.id).role !== "auditor") {
+    throw forbidden("Only users whom members have voted auditors may access this endpoint.");
   }
 }
 function requireUser(user) {
@@ -258,7 +268,9 @@ var open_account = answering((request) => {
 var deposit2 = answering((request) => {
   const body = bodyOf(request);
   const key = accountKey(namedUser(request.params.user), name(request.params.account, "account"));
-  return { body: deposit(key, amount(body.amount), reference(body.reference)) };
+  const amount2 = amount(body.amount);
+  deposit(memberOf(request), key, amount2, reference(body.reference));
+  return { body: { deposited: amount2 } };
 });
 var balance = answering((request) => {
   return { body: find(ownAccount(request)) };

@@ -74,7 +74,8 @@ test("money cannot be made", () => {
   }
   assert.equal(pay("alice", "main", { to_user: "alice" }).status, 400);
   assert.equal(pay("alice", "main", { to_account: "none" }).status, 404);
-  openFor("bob", "rich", Number.MAX_SAFE_INTEGER);
+  const full = ccf.jsonCompatibleToBuf({ balance: Number.MAX_SAFE_INTEGER, version: 1 });
+  (ccf.kv as any)["bank.accounts"].set(ccf.strToBuf("bob/rich"), full);
   assert.equal(pay("alice", "main", { to_account: "rich", amount: 1 }).status, 400);
   assert.deepEqual(balanceOf("alice", "main"), { balance: 100, version: 1 });
 });
@@ -105,13 +106,12 @@ test("a statement comes in pages", () => {
   assert.equal(call(bank.statement, { as: "bob", params: { account: "main" }, query: "from=x" }).status, 400);
 });
 
-test("auditors and members see everything, others nothing", () => {
+test("auditors see everything, others nothing", () => {
   pay("alice", "main", {});
-  for (const as of ["eve", member]) {
-    assert.equal(call(bank.audit_accounts, { as }).body.total, 100);
-    const [made] = call(bank.audit_transfers, { as }).body.transfers;
-    assert.equal(made.claims_digest, createHash("sha256").update(JSON.stringify({ id: "t1", from: "alice/main", to: "bob/main", amount: 30, reference: "", salt: made.salt })).digest("hex"));
-  }
+  assert.equal(call(bank.audit_accounts, { as: "eve" }).body.total, 100);
+  const [made] = call(bank.audit_transfers, { as: "eve" }).body.transfers;
+  assert.equal(made.claims_digest, createHash("sha256").update(JSON.stringify({ id: "t1", from: "alice/main", to: "bob/main", amount: 30, reference: "", salt: made.salt })).digest("hex"));
+  assert.equal(call(bank.audit_accounts, { as: member }).status, 403);
   assert.equal(call(bank.audit_accounts, { as: "alice" }).status, 403);
   assert.equal(call(bank.audit_transfers, { as: "bob" }).status, 403);
 });

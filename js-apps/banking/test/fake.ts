@@ -41,7 +41,7 @@ function range(name: string, { prefix, after, limit }: { prefix?: Bytes; after?:
     .slice(0, limit)
     .map((k) => [toBytes(Buffer.from(k, "latin1")), rows.get(k)]);
 }
-(globalThis as { concordat?: unknown }).concordat = { kv: { range } };
+(globalThis as { concordat?: unknown }).concordat = { kv: { range }, paddedJson: ccf.jsonCompatibleToBuf };
 
 export function reset() {
   maps = {};

@@ -3,7 +3,7 @@
 // makes the ledger run the whole request again.
 import { conflict, badInput, notFound } from "./errors";
 import { MAX_AMOUNT } from "./input";
-import { accounts, lineKey, lines, transfers, claimOf, type Account, type Transfer } from "./model";
+import { accounts, deposits, lineKey, lines, transfers, claimOf, type Account, type Transfer } from "./model";
 import { hex, newSalt, sha256 } from "./host";
 
 export function open(key: string): Account {
@@ -24,20 +24,27 @@ export function find(key: string): Account {
 }
 
 // book adds one line to an account's statement.
-function book(key: string, account: Account, amount: number, transfer: string, counterparty: string, reference: string): Account {
+function book(key: string, account: Account, amount: number, transfer: string, counterparty: string, reference: string): void {
   const balance = account.balance + amount;
   if (balance > MAX_AMOUNT) {
     throw badInput("The account cannot hold that much.");
   }
   const version = account.version + 1;
   lines.set(lineKey(key, version), { transfer, counterparty, amount, balance, reference });
-  const after = { balance, version };
-  accounts.set(key, after);
-  return after;
+  accounts.set(key, { balance, version });
 }
 
-export function deposit(key: string, amount: number, reference: string): Account {
-  return book(key, find(key), amount, "", "", reference);
+// With more than this a member could fill an account to its limit, and tell
+// the balance by which deposit is refused.
+const MAX_DEPOSITS = Math.floor(MAX_AMOUNT / 128);
+
+export function deposit(member: string, key: string, amount: number, reference: string): void {
+  const total = (deposits.get(member) ?? 0) + amount;
+  if (total > MAX_DEPOSITS) {
+    throw badInput(`A member may deposit ${MAX_DEPOSITS} in all.`);
+  }
+  deposits.set(member, total);
+  book(key, find(key), amount, "", "", reference);
 }
 
 export interface Receiptable {

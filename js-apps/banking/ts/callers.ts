@@ -27,6 +27,10 @@ export function userOf(request: Request): string {
   return caller.account ?? namedUser(caller.id);
 }
 
+export function memberOf(request: Request): string {
+  return callerOf(request).id;
+}
+
 // namedUser does the same for the id of any certificate that a user has had.
 export function namedUser(id: string): string {
   return mapId("public:ccf.gov.users.accounts", id);
@@ -52,11 +56,11 @@ export function requireMayPay(user: string): void {
   }
 }
 
-// requireAuditor lets members in, and users whom members made auditors.
+// requireAuditor lets in only users whom members have voted auditors.
 export function requireAuditor(request: Request): void {
   const caller = callerOf(request);
-  if (caller.policy !== "member_cert" && dataOf(caller.id).role !== "auditor") {
-    throw forbidden("Only auditors and members may access this endpoint.");
+  if (caller.policy === "member_cert" || dataOf(caller.id).role !== "auditor") {
+    throw forbidden("Only users whom members have voted auditors may access this endpoint.");
   }
 }
 

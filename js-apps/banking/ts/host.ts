@@ -7,8 +7,9 @@ export const ccf = (globalThis as unknown as { ccf: CCF }).ccf;
 
 // Table is a map of JSON values under text keys. It looks its map up on every
 // call, so that it can be a constant of a module: interpreters may be reused.
+// A host sees the length of each row, so rows take a multiple of rowBytes.
 export class Table<T> {
-  constructor(private readonly name: string) {}
+  constructor(private readonly name: string, private readonly rowBytes = 512) {}
 
   get(key: string): T | undefined {
     const value = ccf.kv[this.name]!.get(ccf.strToBuf(key));
@@ -20,7 +21,7 @@ export class Table<T> {
   }
 
   set(key: string, value: T): void {
-    ccf.kv[this.name]!.set(ccf.strToBuf(key), ccf.jsonCompatibleToBuf(value as never));
+    ccf.kv[this.name]!.set(ccf.strToBuf(key), concordat.paddedJson(value, this.rowBytes));
   }
 
   // range lists rows in the order of their keys. It costs as much as the rows

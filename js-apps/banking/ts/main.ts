@@ -2,7 +2,7 @@
 import type { Request, Response } from "@microsoft/ccf-app/endpoints.js";
 import { answering, forbidden, notFound } from "./errors";
 import { deposit as book, find, open, pay } from "./bank";
-import { namedUser, requireAuditor, requireMayPay, requireUser, userOf } from "./callers";
+import { memberOf, namedUser, requireAuditor, requireMayPay, requireUser, userOf } from "./callers";
 import { ccf, hex, sha256 } from "./host";
 import * as input from "./input";
 import { accountKey, accounts, claimOf, lineKey, linePrefix, lines, transfers, type Transfer } from "./model";
@@ -22,7 +22,9 @@ export const open_account = answering((request: Request): Response => {
 export const deposit = answering((request: Request): Response => {
   const body = input.bodyOf(request);
   const key = accountKey(namedUser(request.params.user!), input.name(request.params.account, "account"));
-  return { body: book(key, input.amount(body.amount), input.reference(body.reference)) };
+  const amount = input.amount(body.amount);
+  book(memberOf(request), key, amount, input.reference(body.reference));
+  return { body: { deposited: amount } }; // the balance is not the member's to see
 });
 
 // ---- users: their own accounts ---------------------------------------------

@@ -30,9 +30,11 @@ export interface Transfer {
 
 // Keys of accounts are "<user id>/<account name>"; of lines, the account key
 // and the line's number, padded so that they sort.
-export const accounts = new Table<Account>("bank.accounts");
+export const accounts = new Table<Account>("bank.accounts", 64);
 export const lines = new Table<Line>("bank.lines");
-export const transfers = new Table<Transfer>("bank.transfers");
+export const transfers = new Table<Transfer>("bank.transfers", 640);
+// What each member has deposited in all, by its id.
+export const deposits = new Table<number>("bank.deposits", 16);
 
 export function accountKey(user: string, name: string): string {
   return `${user}/${name}`;

@@ -15,6 +15,8 @@ const checks = concordat.erasure.table("checks");
 
 const RANDOM_UUID = /^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/;
 const MAX_NAME_LENGTH = 200;
+// The length of a row outlasts its erasure. Ten banks' checks fit into this, with the longest name.
+const ROW_BYTES = 4096;
 
 export const check = forCustomer((id, request) => {
   const input = parseCheck(request);
@@ -26,7 +28,7 @@ export const check = forCustomer((id, request) => {
   const bank = bankOf(request);
   const all = decodeChecks(checks.get(id)).filter((other) => other.bank !== bank);
   all.push({ bank, ...input, at: new Date(concordat.now()).toISOString() });
-  checks.set(id, ccf.jsonCompatibleToBuf(all));
+  checks.set(id, concordat.paddedJson(all, ROW_BYTES));
   return { body: { checks: all } };
 });
 

@@ -9,6 +9,16 @@
 /** A loan with a higher risk of default is declined. */
 const LIMIT = 0.2;
 
+/** Decisions count another bank's figures as 0, as one of these, or as 4, 16, 64... times that. */
+const LOWEST_BANDS = { debt: 5000, late_payments: 2 };
+
+/** How often a bank may ask about one customer on one day. */
+const MAX_QUESTIONS = 10;
+const DAY = 24 * 3600 * 1000;
+
+/** A host sees the length of each row, so all have this one. */
+const ROW_BYTES = 256;
+
 /** The reasons, in the order of the model's features. */
 const REASONS = [
   "the amount is high for the income",
@@ -23,8 +33,9 @@ export function report(call) {
     return refuse(400, "InvalidInput", "debt and late_payments are whole numbers from 0 to 10^12");
   }
   const customer = decodeURIComponent(call.params.customer);
-  const debts = { ...debtsOf(customer), [call.caller.account]: { debt, late_payments } };
-  ccf.kv["loans.debts"].set(ccf.strToBuf(customer), ccf.strToBuf(JSON.stringify(debts)));
+  const bank = call.caller.account;
+  const row = concordat.paddedJson({ bank, debt, late_payments }, ROW_BYTES);
+  ccf.kv["loans.reports"].set(customerKey(customer, bank), row);
   return { statusCode: 204 };
 }
 
@@ -37,7 +48,14 @@ export function decide(call) {
   if (ccf.kv["loans.decisions"].has(keyOf(call))) {
     return refuse(409, "AlreadyDecided", "this loan is decided: read the decision with GET");
   }
-  const debts = Object.values(debtsOf(customer));
+  if (!countQuestion(customer, call.caller.account)) {
+    return refuse(429, "TooManyQuestions", "ask about this customer again tomorrow");
+  }
+  ccf.rpc.setApplyWrites(true); // From here on the question counts, however the run ends.
+  // The bank chooses the income, so its decisions would give it any exact figure in the features.
+  const debts = Object.entries(debtsOf(customer)).map(([bank, d]) =>
+    bank === call.caller.account ? d : inBands(d),
+  );
   const { risks, claims } = score([
     amount / income,
     debts.reduce((sum, d) => sum + d.debt, 0) / income,
@@ -51,7 +69,7 @@ export function decide(call) {
     inference: hex(ccf.crypto.digest("SHA-256", ccf.strToBuf(claims))),
   };
   const text = ccf.strToBuf(JSON.stringify(decision));
-  ccf.kv["loans.decisions"].set(keyOf(call), text);
+  ccf.kv["loans.decisions"].set(keyOf(call), concordat.paddedJson(decision, ROW_BYTES));
   ccf.rpc.setClaimsDigest(ccf.crypto.digest("SHA-256", text));
   return { body: decision };
 }
@@ -76,13 +94,52 @@ export function read(call) {
   if (text === undefined) {
     return refuse(404, "ResourceNotFound", "this bank has no such loan");
   }
-  return { headers: { "content-type": "application/json" }, body: text };
+  return { headers: { "content-type": "application/json" }, body: ccf.bufToStr(text).trimEnd() };
 }
 
 /** @param {string} customer @returns {Record<string, Debt>} by bank */
 function debtsOf(customer) {
-  const row = ccf.kv["loans.debts"].get(ccf.strToBuf(customer));
-  return row === undefined ? {} : JSON.parse(ccf.bufToStr(row));
+  // The first version of this app kept the figures of all banks in one row.
+  const former = ccf.kv["loans.debts"].get(ccf.strToBuf(customer));
+  const debts = former === undefined ? {} : JSON.parse(ccf.bufToStr(former));
+  for (const [, row] of concordat.kv.range("loans.reports", { prefix: customerKey(customer, "") })) {
+    const { bank, ...figures } = JSON.parse(ccf.bufToStr(row));
+    debts[bank] = figures;
+  }
+  return debts;
+}
+
+/**
+ * Rounds one bank's figures up. The band of a sum would not do: a bank could move the sum to its
+ * edge by a report of its own.
+ * @param {Debt} d @returns {Debt}
+ */
+function inBands(d) {
+  return {
+    debt: roundUp(d.debt, LOWEST_BANDS.debt),
+    late_payments: roundUp(d.late_payments, LOWEST_BANDS.late_payments),
+  };
+}
+
+/** @param {number} n @param {number} band @returns {number} */
+function roundUp(n, band) {
+  if (n === 0) return 0;
+  return n <= band ? band : roundUp(n, 4 * band);
+}
+
+/** Returns false once the day's questions are used. @param {string} customer @param {string} bank */
+function countQuestion(customer, bank) {
+  const [questions, key] = [ccf.kv["loans.questions"], customerKey(customer, bank)];
+  const [row, day] = [questions.get(key), Math.floor(concordat.now() / DAY)];
+  const last = row && JSON.parse(ccf.bufToStr(row));
+  const asked = last?.day === day ? last.asked + 1 : 1;
+  questions.set(key, concordat.paddedJson({ day, asked }, ROW_BYTES));
+  return asked <= MAX_QUESTIONS;
+}
+
+/** Its length tells nothing of the customer. @param {string} customer @param {string} bank */
+function customerKey(customer, bank) {
+  return ccf.strToBuf(`${hex(ccf.crypto.digest("SHA-256", ccf.strToBuf(customer)))}/${bank}`);
 }
 
 /** @param {Call} call */
