@@ -38,6 +38,9 @@ var limits = map[string][]page.Limit{
 		{Row: "sealed ÷ plain read: Go", Column: "ratio", Most: 1.35},
 		{Row: "p99 beside erasures", Column: "ratio", Most: maxTimeRatio},
 	},
+	"confidential": {
+		{Row: "confidential ÷ plain invoice", Column: "ratio", Most: 1.25},
+	},
 	"paths": {
 		{Row: "read of any of a million keys", Column: "ratio", Most: 1.8},
 	},
