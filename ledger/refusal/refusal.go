@@ -40,3 +40,6 @@ var ErrTooLargeToForward = errors.New("the request is too large to be forwarded"
 
 // CodeServiceClosed is the code and the challenge of the 401 that asks for the key of a reader.
 const CodeServiceClosed = "ServiceClosed"
+
+// ServiceClosedMessage is known to clients too, since the response to HEAD has no body.
+const ServiceClosedMessage = "Members have closed this service to strangers: present the key of a member, follower, operator or voted reader. Commands take its file from CONCORDAT_READER_KEY."

@@ -26,6 +26,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
 	"concordat/ledger/base/silence"
+	"concordat/ledger/refusal"
 	"concordat/ledger/scitt"
 )
 
@@ -246,6 +247,9 @@ func (a *Answer) Err() error {
 		return nil
 	}
 	e := &ServiceError{Status: a.Status}
+	if a.Header.Get("www-authenticate") == refusal.CodeServiceClosed {
+		e.Code, e.Message = refusal.CodeServiceClosed, refusal.ServiceClosedMessage
+	}
 	if a.Header.Get("Content-Type") == scitt.ProblemType {
 		problem, _ := scitt.ParseProblem(a.Body)
 		e.Code, e.Message = problem.Title, problem.Detail

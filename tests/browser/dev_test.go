@@ -252,7 +252,7 @@ func TestExamplesWorkAtTheFirstClick(t *testing.T) {
 		p.waitText("✓ Verified")
 		p.chooseEndpoint("POST /app/accounts")
 		p.press("Send")
-		p.waitText(`"balance": 1600`)
+		p.waitText(`"deposited": 1000`)
 		p.waitText("✓ Verified")
 		p.auditAccessibility("dev-requests")
 		p.sendAllExamples(builtIn+8, map[string]string{

@@ -46,12 +46,15 @@ cp src/notes.js good.js
 echo 'export function broken( {' >> src/notes.js
 shows dev "is refused; the old one still answers"
 concordat call /app/notes/1 --as user0
-echo 'export function put(r) { console.log("saving", r.params.id); JSON.parse("a"); }
+echo 'export function put(r) {
+  ccf.kv.notes.clear(); console.log("saving", r.params.id); JSON.parse("a");
+}
 export function get() {}' > src/notes.js
 shows dev "notes.js: deployed in"
 concordat call /app/notes/1 --as user0 -X PUT || echo "exit $?"
 shows dev " 500 "
 cat $terminals/dev.log
+concordat dev --inspect $(sed -n 's/.* 500 .*transaction \([0-9.]*\),.*/\1/p' $terminals/dev.log)
 mv good.js src/notes.js`
 
 // refusedTokens continues TOKENS.md with tokens that the app or the node must refuse.
@@ -91,7 +94,8 @@ concordat receipt verify receipt.cose --transaction $TX --service-cert workspace
 	expectInOrder(t, runPage(t, fakeCheckout(t), page),
 		"same: it wrote", `{"text":"pay the rent","author":"`, "Exception thrown while executing", "exit 1",
 		"does not compile: SyntaxError", "saving 1", "SyntaxError: ", "at put (",
-		" 500   PUT /app/notes/1: user_cert ", "receipt.cose is valid",
+		" 500   PUT /app/notes/1: transaction ", "answer    500", "same: it wrote",
+		"receipt.cose is valid",
 		`{"name":"alice"} 200`, " 403", "token's Expiration Time (exp) claim",
 		"failed issuer constraint validation https://issuer.example", `{"text":"paid","author":"`)
 }

@@ -13,7 +13,9 @@ declare function getSingletonKvKey(): ArrayBuffer;
 interface ConstitutionHost {
   kv: Record<
     | "public:ccf.gov.builtin_app"
+    | "public:ccf.gov.concordat.closed_service"
     | "public:ccf.gov.concordat.disclosures"
+    | "public:ccf.gov.concordat.readers"
     | "public:ccf.gov.members.follower_keys"
     | "public:ccf.gov.nodes.vacant_seats"
     | "public:ccf.gov.service.authority_overlap"

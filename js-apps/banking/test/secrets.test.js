@@ -2,12 +2,16 @@
 // runs these.
 import { assert, test } from "concordat:test";
 
+/** @import {Caller, Scenario} from "concordat:test" */
+
 // Requests have one length here, as a client can make them by blanks after the JSON.
+/** @param {Caller} caller @param {string} path @param {object} value */
 function post(caller, path, value) {
   const body = JSON.stringify(value).padEnd(400);
   return caller.call("POST", `/app${path}`, { body, headers: { "idempotency-key": "first" } });
 }
 
+/** @type {(amount: number, reference: string, status: number) => Scenario} */
 const paid = (amount, reference, status) => (service) => {
   const [north, alice, bob] = [service.member("north"), service.user("alice"), service.user("bob")];
   for (const user of [alice, bob]) north.call("PUT", `/app/accounts/${user.id}/main`);
@@ -26,6 +30,7 @@ test("the ledger does not tell that funds were short", () => {
 });
 
 test("a member learns no balance, not even by deposits", () => {
+  /** @type {(balance: number) => Scenario} */
   const probed = (balance) => (service) => {
     paid(balance, "", 201)(service);
     const path = `/app/accounts/${service.user("bob").id}/main/deposits`;

@@ -1,14 +1,18 @@
 // What a rival bank must not learn, although it has the ledger and runs a node.
 import { assert, test } from "concordat:test";
 
+/** @import {Caller, Scenario} from "concordat:test" */
+
 const DAY = 24 * 3_600_000;
 
 // Requests have one length here, as a client can make them by blanks after the JSON.
+/** @param {Caller} bank @param {string} path @param {object} value */
 function put(bank, path, value) {
   const body = JSON.stringify(value).padEnd(100);
   return bank.call("PUT", `/app${path}`, { body, headers: { "idempotency-key": path } });
 }
 
+/** @type {(debt: number, late: number, amount: number, reason: RegExp) => Scenario} */
 const decided = (debt, late_payments, amount, reason) => (service) => {
   const north = service.user("north");
   put(north, "/debts/carol", { debt, late_payments });
@@ -28,6 +32,7 @@ test("a host learns neither a decision nor its reason", () => {
 });
 
 test("a bank's own report does not tell it whether others have lent", () => {
+  /** @type {(customer: string) => Scenario} */
   const lentTo = (customer) => (service) => {
     put(service.user("north"), `/debts/${customer}`, { debt: 900, late_payments: 0 });
     put(service.user("rival"), "/debts/carol", { debt: 0, late_payments: 0 });
@@ -36,6 +41,7 @@ test("a bank's own report does not tell it whether others have lent", () => {
 });
 
 test("no series of questions tells two debts of one band apart", () => {
+  /** @type {(debt: number) => Scenario} */
   const owes = (debt) => (service) => {
     const rival = service.user("rival");
     put(service.user("north"), "/debts/carol", { debt, late_payments: 0 });
@@ -50,6 +56,7 @@ test("no series of questions tells two debts of one band apart", () => {
 });
 
 test("a bank asks about a customer ten times a day", (service) => {
+  /** @param {number} n */
   const ask = (n) =>
     put(service.user("rival"), `/loans/${n}`, { customer: "carol", amount: 1, income: 1 }).status;
   for (let n = 0; n < 10; n++) assert.equal(ask(n), 200);

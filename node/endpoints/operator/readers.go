@@ -39,7 +39,7 @@ func admitReader(c *frontend.Context) error {
 		return tx.Err()
 	}
 	e := frontend.Errorf(http.StatusUnauthorized, refusal.CodeServiceClosed,
-		"Members have closed this service to strangers: present the key of a member, follower, operator or voted reader. Commands take its file from CONCORDAT_READER_KEY.")
+		refusal.ServiceClosedMessage)
 	e.Header = []server.Field{{Name: "www-authenticate", Value: refusal.CodeServiceClosed}}
 	return e
 }

@@ -20,6 +20,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/client"
+	"concordat/node/http/server"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/commitwait"
 )
@@ -130,6 +131,7 @@ func (a *app) runCall(ctx context.Context, f *callFlags, path string) error {
 	if err != nil {
 		return err
 	}
+	response.Header.Del(server.HeaderPadding)
 	r := &callResult{
 		Status: response.Status, TxID: cmdutil.FormatTxID(response.TxID()),
 		Headers: response.Header,

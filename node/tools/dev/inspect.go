@@ -305,11 +305,17 @@ func (r *Run) recordResponse(out *api.Response) {
 // compareRuns compares the second run with the ledger.
 func (r *Rerun) compareRuns(p *ledgerPrefix, c *Call, out *api.Response,
 	writes ledger.WriteSet) (err error) {
+	var claims ledger.Digest
+	if !appliesWrites(out) {
+		writes = nil
+	} else if out.Claims != nil {
+		claims = *out.Claims
+	}
+	r.compareWrites(writes)
 	if len(c.Proven) > 0 {
-		err = r.compareAnswer(p, c.Proven, out, writes)
+		err = r.compareAnswer(p, c.Proven, out, claims)
 	} else {
-		r.compareWrites(writes)
-		r.compareClaims(p, out)
+		r.compareClaims(p, claims)
 	}
 	r.Same = err == nil && len(r.Differs) == 0
 	return err
@@ -346,10 +352,9 @@ func (r *Rerun) compareWrites(rerunWrites ledger.WriteSet) {
 	}
 }
 
-func (r *Rerun) compareClaims(p *ledgerPrefix, out *api.Response) {
-	claims := ledger.Digest{}
-	if out.Claims != nil {
-		claims = *out.Claims
+func (r *Rerun) compareClaims(p *ledgerPrefix, claims ledger.Digest) {
+	if p.isPadded && claims.IsZero() {
+		return // the node has drawn a random digest
 	}
 	if first := p.entry.Public; first.Claims != claims &&
 		first.Claims != ledger.Stamp(claims, first.CommitEvidenceDigest) {

@@ -23,6 +23,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/client"
+	"concordat/node/http/server"
 	"concordat/node/tools/webui"
 )
 
@@ -288,6 +289,7 @@ func (p *Page) handleSend(ctx context.Context, m *pageRequest) (*pageResponse, e
 		!p.Live.reportsNoWrite(ctx, firstItem, m, a.TxID()) {
 		r.Wrote = a.TxID().String()
 	}
+	a.Header.Del(server.HeaderPadding)
 	for name, values := range a.Header {
 		r.Headers[strings.ToLower(name)] = strings.Join(values, ", ")
 	}

@@ -14,7 +14,7 @@ import (
 // compareAnswer compares the second run of a provable endpoint with the first one's claims. Its
 // status and body count too, unless the node made them for an exception.
 func (r *Rerun) compareAnswer(p *ledgerPrefix, proven []byte, out *api.Response,
-	writes ledger.WriteSet) error {
+	claims ledger.Digest) error {
 	first, err := proof.ParseClaims(proven)
 	if err != nil {
 		return err
@@ -22,13 +22,6 @@ func (r *Rerun) compareAnswer(p *ledgerPrefix, proven []byte, out *api.Response,
 	if first.Event != nil {
 		return errors.New("the transaction only proves an event: inspect " + first.Event.TxID.String())
 	}
-	var claims ledger.Digest
-	if !appliesWrites(out) {
-		writes = nil
-	} else if out.Claims != nil {
-		claims = *out.Claims
-	}
-	r.compareWrites(writes)
 	entry := p.entry.Public
 	r.compareValue("proof", entry.Claims.Hex(),
 		answer.Stamp(sha256.Sum256(proven), entry.CommitEvidenceDigest).Hex())

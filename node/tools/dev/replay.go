@@ -15,6 +15,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
+	"concordat/ledger/padding"
 	"concordat/ledger/prefix"
 	"concordat/ledger/reader"
 	"concordat/ledger/secret"
@@ -26,6 +27,8 @@ type ledgerPrefix struct {
 	writes ledger.WriteSet // public and private, in order of table
 	state  *kv.Store       // before the transaction
 	views  []viewStart     // of the entries before it
+
+	isPadded bool
 }
 
 type viewStart struct {
@@ -183,8 +186,9 @@ func replayLedger(ctx context.Context, d *chunk.Dir, id ledger.TxID,
 		}
 		if e.Seqno == id.Seqno {
 			p.entry = c.Entry
+			_, p.isPadded = c.Writes.Map(padding.Table)
 			p.writes = slices.DeleteFunc(slices.Clone(c.Writes), func(m ledger.MapWrites) bool {
-				return hasServiceKeys(m.Name)
+				return hasServiceKeys(m.Name) || m.Name == padding.Table
 			})
 			return errDone
 		}

@@ -99,7 +99,8 @@ func formatWrite(table, key string, value *string) string {
 	if value == nil {
 		return fmt.Sprintf("%s[%s] removed", table, truncateLine(key))
 	}
-	return fmt.Sprintf("%s[%s] = %s", table, truncateLine(key), truncateLine(*value))
+	return fmt.Sprintf("%s[%s] = %s", table, truncateLine(key),
+		truncateLine(strings.TrimRight(*value, " ")))
 }
 
 func indentLines(s string) string {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"concordat/node/tools/founding"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
@@ -80,10 +81,9 @@ func TestAClosedServiceAdmitsOnlyItsOwnKeys(t *testing.T) {
 	for _, name := range []string{"member_privk.pem", "member_enc_privk.pem", "operator_privk.pem"} {
 		fixture.Check(t, os.Link(carol.Path(name), bare.Path(name)))
 	}
-	var status struct{ Fingerprint string }
-	bob.Run("concordat status --wait --output json").Decode(&status)
+	authority := fixture.File(t, bob.Path("ca_cert.pem"))
 	bare.Run("concordat join https://" + bob.Address + " --allow virtual --address " + bare.Address +
-		" --fingerprint " + status.Fingerprint).Exits(0)
+		" --fingerprint " + founding.KeyFingerprint(authority)).Exits(0)
 
 	// Followers approve a recovery, also one whose key has changed, and the rule outlasts it.
 	bob.Run("concordat gov follower-key").Exits(0)

@@ -72,7 +72,7 @@ func privateState(s *service.Service) (size int) {
 	return size
 }
 
-var logPrefix = regexp.MustCompile(`(?m)^time=\S+|^.*(snapshot|chunk).*\n`)
+var logPrefix = regexp.MustCompile(`(?m)^.*(snapshot|chunk).*\n|^time=\S+`)
 
 // watch returns what the hosts of all nodes see of some requests.
 func watch(s *service.Service, requests func() []string) (seen string) {
@@ -194,9 +194,10 @@ func TestABuiltinAppCanBeConfidential(t *testing.T) {
 }
 
 func TestAScriptThatHasInsistedKeepsItsWritesAtEachLimit(t *testing.T) {
-	s := service.Start(t, service.Options{Nodes: 1, App: service.WriteApp(t, `{"/try": {"post": {
-		"js_module": "m.js", "js_function": "f", "mode": "readwrite", "authn_policies": [],
-		"confidential": true}}}`, `export function f({body}) {
+	s := service.Start(t, service.Options{Nodes: 1, App: service.WriteApp(t, `{
+		"confidential": true, "endpoints": {"/try": {"post": {
+		"js_module": "m.js", "js_function": "f", "mode": "readwrite", "authn_policies": []
+	}}}}`, `export function f({body}) {
 			ccf.kv.tries.set(body.arrayBuffer(), body.arrayBuffer());
 			ccf.rpc.setApplyWrites(true);
 			console.log("a try");
