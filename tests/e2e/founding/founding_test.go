@@ -107,7 +107,7 @@ func TestNineCommands(t *testing.T) {
 	before := fixture.File(t, bob.Path(profile.FolderFile))
 	bob.Run(joinLine(bob)).Exits(0).Prints("the service has opened")
 	fixture.Equal(t, string(fixture.File(t, bob.Path(profile.FolderFile))), string(before))
-	alice.Run(foundLine(alice)).Exits(exitError).PrintsStderr("open already")
+	alice.Run(foundLine(alice) + " --closed").Exits(exitError).PrintsStderr("open already")
 
 	// A founder who has lost the disk must not found a second service.
 	alice.Node.Kill()

@@ -19,7 +19,11 @@ func (c *consortium) found() {
 	for _, o := range c.members {
 		o.UsesUp = o.NodeProgram == ""
 	}
-	c.commands = orgs.RunPage(c, c.members, manual.Read(c, "DEPLOY.md").Section(c, "## Found a service"))
+	page := manual.Read(c, "DEPLOY.md").Section(c, "## Found a service")
+	if c.alice.Program != "" { // an earlier release cannot close a service
+		page = page.Replace(" --closed ", " ")
+	}
+	c.commands = orgs.RunPage(c, c.members, page)
 	c.trusted = fixture.File(c, c.alice.Path("ca_cert.pem"))
 	c.deployApp()
 }
