@@ -163,7 +163,7 @@ func (c *Cluster) monitorContact(ctx context.Context) {
 		}
 		seen := c.observeContact()
 		removed := c.contact.detectRemoval(seen)
-		c.retirement.isolated.Store(seen.retired && c.IsIsolated())
+		c.retirement.observeContact(seen, c.IsIsolated())
 		if removed {
 			c.cfg.Fatal(fmt.Errorf("node %s was removed from the service while it stood still or was cut off: start it again with command.type Join, and it asks to join as a new node", c.selfID()))
 			return

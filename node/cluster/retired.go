@@ -15,6 +15,15 @@ type ownRetirement struct {
 	committed atomic.Bool
 	// isolated: its row says so, and no primary tells it whether that is committed.
 	isolated atomic.Bool
+	// refused: the others have completed it. They may cut this node off before it has learnt that
+	// the group is without it.
+	refused atomic.Bool
+}
+
+// observeContact keeps a refusal, since those who refused may stop.
+func (r *ownRetirement) observeContact(seen contactObservation, isIsolated bool) {
+	r.isolated.Store(seen.retired && isIsolated)
+	r.refused.Store(seen.retired && (seen.refused || r.refused.Load()))
 }
 
 func (r *ownRetirement) isKnown() bool { return r.committed.Load() || r.isolated.Load() }
@@ -45,4 +54,6 @@ func (n *Nodes) IsRetired() bool {
 }
 
 // HasLeft reports whether this node is retired, and the group needs its vote no more.
-func (n *Nodes) HasLeft() bool { return n.IsRetired() && !n.cfg.Ledger().Group().Has(n.RaftID()) }
+func (n *Nodes) HasLeft() bool {
+	return n.IsRetired() && (n.retirement.refused.Load() || !n.cfg.Ledger().Group().Has(n.RaftID()))
+}
