@@ -1,5 +1,5 @@
 // Package loans has the routes of the sample js-apps/loans in Go, to test how such an application
-// asks a model. It lacks that sample's defences against a rival bank.
+// asks a model. Unlike that sample, it is not confidential and limits no questions.
 package loans
 
 import (
@@ -17,6 +17,9 @@ const maxRisk = 0.2
 
 // maxAmount bounds every number, so that no sum overflows.
 const maxAmount = 1e12
+
+// Decisions count another bank's figures as 0, as one of these, or as 4, 16, 64... times that.
+const lowestDebtBand, lowestLateBand = 5000, 2
 
 // reasons are in the order of the model's features.
 var reasons = []string{
@@ -110,11 +113,24 @@ func decideLoan(c *app.Ctx, l loan) (*decision, error) {
 func computeFeatures(c *app.Ctx, l loan) ([]float32, error) {
 	all, _, err := debts.Get(c, l.Customer)
 	var sum debt
-	for _, d := range all {
+	for bank, d := range all {
+		if bank != c.Caller().Account {
+			d.Debt, d.Late = roundUp(d.Debt, lowestDebtBand), roundUp(d.Late, lowestLateBand)
+		}
 		sum.Debt, sum.Late = sum.Debt+d.Debt, sum.Late+d.Late
 	}
 	share := func(n uint64) float32 { return float32(float64(n) / float64(l.Income)) }
 	return []float32{share(l.Amount), share(sum.Debt), float32(sum.Late)}, err
+}
+
+func roundUp(n, band uint64) uint64 {
+	if n == 0 {
+		return 0
+	}
+	for band < n {
+		band *= 4
+	}
+	return band
 }
 
 // scoreLoan asks for the risk of a loan, and for its risk without each feature: the lowest names
