@@ -27,7 +27,9 @@ func (r sectionRun) printConfidential(w io.Writer) error {
 	var sizes [2]float64
 	for i, setting := range []string{"false", "true"} {
 		run := &runs[i]
-		s, err := startService(serviceOptions{nodes: r.size(groupSize, 1), app: invoiceApp(setting)})
+		s, err := startService(serviceOptions{
+			nodes: r.size(groupSize, 1), app: invoiceApp(setting),
+		})
 		if err != nil {
 			return err
 		}
@@ -38,12 +40,13 @@ func (r sectionRun) printConfidential(w io.Writer) error {
 			return err
 		}
 		defer run.callers.closeAll()
-		if sizes[i], err = run.measureBytes(2 * r.length); err != nil { // and fills caches and pools
+		if sizes[i], err = run.measureBytes(2 * r.length); err != nil { // and warms up
 			return err
 		}
 	}
 	g := newCostRatio("confidential ÷ plain invoice")
-	r.takeTurns(g, [2]measureFunc{runs[0].measureCPU, runs[1].measureCPU}, len(roundOrder), r.length)
+	measures := [2]measureFunc{runs[0].measureCPU, runs[1].measureCPU}
+	r.takeTurns(g, measures, len(roundOrder), r.length)
 	err := printRatios(w, []*costRatio{g})
 	page.Head(w, "an invoice", "confidential", "plain")
 	page.Row(w, "bytes of ledger", sizes[1], sizes[0])
@@ -60,7 +63,8 @@ func (r *invoiceRun) measureCPU(length time.Duration) (float64, error) {
 	before := r.service.totalCPU()
 	sample, err := sendLoad(length, r.callers.callers...)
 	time.Sleep(length / 2)
-	return microsecondsEach(r.service.totalCPU()-before, len(sample.Times)), checkAccepted(sample, err)
+	used := r.service.totalCPU() - before
+	return microsecondsEach(used, len(sample.Times)), checkAccepted(sample, err)
 }
 
 func (r *invoiceRun) measureBytes(length time.Duration) (float64, error) {

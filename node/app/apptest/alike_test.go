@@ -25,7 +25,9 @@ func (l *errorLog) Error(args ...any) { l.text += fmt.Sprint(args...) }
 func TestEachObserverSeesItsOwnLeaks(t *testing.T) {
 	rows := app.NewMap("rows", app.String, app.String)
 	long := func(s string, n int) string { return strings.Repeat("x", n*int(s[0]-'0')) }
-	observers := []apptest.Observer{apptest.LedgerReader(), apptest.Host(), apptest.NamedCaller("eve")}
+	observers := []apptest.Observer{
+		apptest.LedgerReader(), apptest.Host(), apptest.NamedCaller("eve"),
+	}
 	var built *app.App
 	for _, c := range []struct {
 		first  int

@@ -120,7 +120,9 @@ func TestRefusalsOfAConfidentialAppHitAllOutcomesAlike(t *testing.T) {
 			w.front.cfg.DiskFull = func(string) bool { return true }
 		}},
 		"no time": {arrange: func(w *world) {
-			w.front.cfg.Clock = func() (time.Time, error) { return time.Time{}, errors.New("alone") }
+			w.front.cfg.Clock = func() (time.Time, error) {
+				return time.Time{}, errors.New("alone")
+			}
 		}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -168,7 +170,9 @@ func TestABackupThatLacksTheDeploymentStillWaitsAndPads(t *testing.T) {
 
 func TestACallersLengthTipsNoStoredResponseIntoTheNextBlock(t *testing.T) {
 	size := func(subject, body int) int {
-		claims := answer.Claims{Caller: []answer.Credential{{Subject: strings.Repeat("s", subject)}}}
+		claims := answer.Claims{
+			Caller: []answer.Credential{{Subject: strings.Repeat("s", subject)}},
+		}
 		proof := headerField(answer.Header, encodeHeaderValue(fixture.Must(claims.Append(nil))(t)))
 		r := ForwardedResponse{Fields: []server.Field{proof}, Body: make([]byte, body), Length: -1}
 		return len(fixture.Must(r.marshalPadded(256))(t))

@@ -20,7 +20,8 @@ func TestAnOpenServiceOnHardwareIsAdvisedToClose(t *testing.T) {
 	} {
 		id := pki.Host(t, "127.0.0.1", nil)
 		node := id.Serve(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, answer) })
-		c, f := fixture.Must(client.New(client.Options{URL: node.URL, ServiceCert: id.PEM}))(t), &Facts{}
+		c := fixture.Must(client.New(client.Options{URL: node.URL, ServiceCert: id.PEM}))(t)
+		f := &Facts{}
 		f.fetchUpgrade(t.Context(), c)
 		f.fetchClosed(t.Context(), c)
 		c.Close()

@@ -64,7 +64,8 @@ func privateState(s *service.Service) (size int) {
 			if fmt.Sscanf(filepath.Base(name), "snapshot_%d_", &seqno); seqno > id.Seqno {
 				const publicSizeAt = ledger.HeaderSize + 28
 				b := fixture.File(s, name)
-				size = int(binary.LittleEndian.Uint64(b)>>16 - binary.LittleEndian.Uint64(b[publicSizeAt:]))
+				public := binary.LittleEndian.Uint64(b[publicSizeAt:])
+				size = int(binary.LittleEndian.Uint64(b)>>16 - public)
 			}
 		}
 		return size > 0
