@@ -12,5 +12,5 @@ declare const ccf: {
   strToBuf(text: string): ArrayBuffer;
   bufToStr(bytes: ArrayBuffer): string;
   crypto: { digest(algorithm: "SHA-256", data: ArrayBuffer): ArrayBuffer };
-  rpc: { setClaimsDigest(digest: ArrayBuffer): void };
+  rpc: { setApplyWrites(apply: boolean): void; setClaimsDigest(digest: ArrayBuffer): void };
 };
