@@ -19,6 +19,8 @@ import (
 	"slices"
 	"strings"
 
+	"crypto/rand"
+
 	"concordat/ledger"
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
@@ -286,6 +288,7 @@ func (p *Page) handleSend(ctx context.Context, m *pageRequest) (*pageResponse, e
 		Status: a.Status, StatusText: http.StatusText(a.Status), Headers: map[string]string{},
 	}
 	if m.MayWrite && a.Err() == nil && a.TxID().Seqno > before.Seqno &&
+		a.Header.Get(client.WroteHeader) != string(server.WroteNothing) &&
 		!p.Live.reportsNoWrite(ctx, firstItem, m, a.TxID()) {
 		r.Wrote = a.TxID().String()
 	}
@@ -310,6 +313,9 @@ func (p *Page) sendRequest(ctx context.Context, m *pageRequest) (*client.Answer,
 	}
 	defer c.Close()
 	header := http.Header{}
+	if m.MayWrite { // the node then says whether the handler wrote, or only its run was recorded
+		header.Set(client.AttemptHeader, rand.Text())
+	}
 	for name, value := range m.Headers {
 		header.Set(name, value)
 	}
