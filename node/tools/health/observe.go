@@ -19,7 +19,6 @@ import (
 	"concordat/ledger/base/retry"
 	"concordat/ledger/base/silence"
 	"concordat/ledger/keyring"
-	"concordat/node/boot"
 	"concordat/node/client"
 	"concordat/node/recovery/readiness"
 	"concordat/node/scheduler"
@@ -360,10 +359,6 @@ func (f *Facts) probeBoot(ctx context.Context, url string) {
 	s := probeSeat(ctx, url)
 	if s == nil {
 		return
-	}
-	if n := f.Network; n != nil && f.Unverified == nil && s.Phase == boot.Open && s.HasPrimary &&
-		!s.Retired {
-		return // it has begun to serve between the two requests, and its reason is outdated
 	}
 	f.Seats = []Seat{*s}
 	if f.Network == nil {

@@ -17,12 +17,12 @@ import (
 // Seat is what the node at an address says about its boot. It is never verified.
 type Seat struct {
 	Address    string `json:"-"`
+	Node       string `json:"node_id"`
 	Phase      boot.Phase
 	WaitingFor string `json:"waiting_for"`
 	Position   boot.Position
 	Time       int64
 	Retired    bool
-	HasPrimary bool `json:"has_primary"`
 	// ClockAhead compares its clock with that of this machine. It is 0 if the node does not tell.
 	ClockAhead time.Duration `json:"-"`
 }
@@ -47,6 +47,17 @@ func probeSeat(ctx context.Context, url string) *Seat {
 func (f *Facts) isServing() bool {
 	n := f.Network
 	return n != nil && f.Unverified == nil && n.Status == tables.ServiceOpen && n.Primary != ""
+}
+
+// HasLateNode reports whether a node that has a seat did not serve when it was asked. After a
+// recovery the primary opens the service before the other nodes have read the private ledger. They
+// are also asked before the primary is, so what they said may be outdated.
+func (f *Facts) HasLateNode() bool {
+	return slices.ContainsFunc(f.Seats, func(s Seat) bool {
+		return s.WaitingFor != "" && slices.ContainsFunc(f.Progress, func(p Progress) bool {
+			return p.ID == s.Node && p.Status == tables.NodeTrusted
+		})
+	})
 }
 
 // describeNoPrimary says what follows if no node that was asked names a primary.

@@ -17,14 +17,19 @@ func TestARetiredNodeShowsNoOutage(t *testing.T) {
 	fixture.Contains(t, describeNoPrimary(nil), "down")
 }
 
-// A node may open between the request for its service and that for its boot.
-func TestANodeThatHasJustOpenedDoesNotWait(t *testing.T) {
-	for phase, want := range map[string]int{"open": 0, "unsealing": 1} {
+// A node may be in any phase when it is asked, and have its seat when the primary is. One without
+// a seat may wait for a vote for days.
+func TestANodeWithASeatIsLateUntilItServes(t *testing.T) {
+	for _, phase := range []string{"waiting", "joining", "successor", "unsealing", "open"} {
 		node := pki.Host(t, "127.0.0.1", nil).Serve(t, func(w http.ResponseWriter, _ *http.Request) {
-			fmt.Fprintf(w, `{"phase":%q,"has_primary":true,"waiting_for":"shares"}`, phase)
+			fmt.Fprintf(w, `{"node_id":"b","phase":%q,"waiting_for":"shares"}`, phase)
 		})
-		f := &Facts{Network: &Network{Status: tables.ServiceWaiting}}
-		f.probeBoot(t.Context(), node.URL)
-		fixture.Equal(t, len(describeSeats(f)), want, phase)
+		for _, status := range []tables.NodeStatus{tables.NodeTrusted, tables.NodePending} {
+			f := &Facts{Progress: []Progress{
+				{ID: "a", Status: tables.NodeTrusted}, {ID: "b", Status: status},
+			}}
+			f.probeBoot(t.Context(), node.URL)
+			fixture.Equal(t, f.HasLateNode(), status == tables.NodeTrusted, phase, status)
+		}
 	}
 }

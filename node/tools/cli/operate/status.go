@@ -13,7 +13,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/node/boot"
 	"concordat/node/client"
 	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
@@ -77,8 +76,9 @@ func (r *statusRunner) run(ctx context.Context) error {
 		if last == nil || s.Well || ctx.Err() == nil { // an attempt that was cut short knows less
 			last = s
 		}
-		if r.wait.Wait {
-			return cmp.Or(problemOf(s), checkNoneUnseals(facts.Seats))
+		if r.wait.Wait && facts.HasLateNode() {
+			return cmp.Or(problemOf(s),
+				cmdutil.NotReady(errors.New("a node has its seat, but does not serve yet: wait longer")))
 		}
 		return problemOf(s)
 	})
@@ -115,15 +115,6 @@ func (r *statusRunner) loadTarget(ctx context.Context) (t health.Target, err err
 	}
 	t.MemberID, err = client.MemberIDOf(cert)
 	return t, err
-}
-
-// checkNoneUnseals keeps a wait going after a recovery. The primary opens the service while the
-// other nodes may still read the private ledger, and those serve no caller yet.
-func checkNoneUnseals(seats []health.Seat) error {
-	if slices.ContainsFunc(seats, func(s health.Seat) bool { return s.Phase == boot.Unsealing }) {
-		return cmdutil.NotReady(errors.New("a node still reads the private ledger: wait longer"))
-	}
-	return nil
 }
 
 // problemOf returns the worst problem with its exit code, nil if none has one.
