@@ -3,6 +3,7 @@ package api
 import (
 	"strings"
 
+	"concordat/js-apps/runtime"
 	"concordat/ledger/base/escape"
 )
 
@@ -43,7 +44,7 @@ func (f *Failure) Kind() string {
 		return "CallFailed"
 	case f.Details.Trace != nil || f.Constructor != "":
 		return "Error"
-	case f.DropWrites || f.Details.Reason == outOfMemory: // a limit of heap or stack
+	case f.Details.Reason == outOfMemory || f.Details.Reason == limitReason(runtime.ErrOutOfStack):
 		return "InternalError"
 	}
 	return "ThrownValue"

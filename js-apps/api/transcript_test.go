@@ -158,10 +158,7 @@ func (n *transcriptState) call(d *datadriven.TestData) {
 
 // appliesWrites is the rule for writes (docs/spec/javascript.md, The answer).
 func appliesWrites(r *api.Response) bool {
-	switch {
-	case r.Error != nil && r.Error.DropWrites:
-		return false
-	case r.ApplyWrites != nil:
+	if r.ApplyWrites != nil {
 		return *r.ApplyWrites
 	}
 	return r.Error == nil && r.Status >= 200 && r.Status < 300

@@ -76,7 +76,7 @@ func (a *App) callHandler(c *frontend.Context, h *api.Host) error {
 		return nil // the request queues, and runs again
 	}
 	t := a.startTrace(c, e, req, h)
-	r, err := a.cfg.Apps.Call(c.Ctx, e, deployedModules{c.Tx(), a}, o, req, h)
+	r, err := a.cfg.Apps.Call(c.ScriptContext(), e, deployedModules{c.Tx(), a}, o, req, h)
 	if err != nil {
 		return err
 	}
@@ -102,10 +102,6 @@ func (a *App) callHandler(c *frontend.Context, h *api.Host) error {
 func (a *App) applyRPCSettings(c *frontend.Context, r *api.Response) {
 	if r.Claims != nil {
 		c.SetClaims(*r.Claims)
-	}
-	if r.Error != nil && r.Error.DropWrites && !c.IsConfidential() {
-		c.SetApplyWrites(false)
-		return
 	}
 	if r.ApplyWrites != nil {
 		c.SetApplyWrites(*r.ApplyWrites)

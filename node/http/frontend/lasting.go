@@ -48,6 +48,15 @@ func (c *Context) runHandler() error {
 	return c.Endpoint.Handler(c)
 }
 
+// ScriptContext returns the context that may stop a script. As in CCF, a caller cannot stop one
+// that may write: only its limits do.
+func (c *Context) ScriptContext() context.Context {
+	if c.Endpoint.Mode != ReadWrite || c.IsJob() {
+		return c.Ctx
+	}
+	return context.WithoutCancel(c.Ctx)
+}
+
 // UntilHangup is server.Session.UntilHangup, for the work of a handler that its caller may end.
 func (c *Context) UntilHangup(ctx context.Context) (_ context.Context, stop func()) {
 	if c.recordsRun() {
@@ -80,15 +89,15 @@ func (c *Context) settleRun(err error) error {
 
 // checkAnswer fails if the handler's response cannot be sent. Writes that must stand get another.
 func (c *Context) checkAnswer() error {
-	isRecorded := c.recordsRun() && c.execution.handled
+	mustStand := c.recordsRun() && c.execution.handled || c.insistsOnWrites() && c.Tx().Wrote()
 	if err := c.Resp.Check(); err != nil {
-		if !isRecorded && !(c.insistsOnWrites() && c.Tx().Wrote()) {
+		if !mustStand {
 			return err
 		}
 		c.replaceAnswer("its response is not valid HTTP")
 	}
 	if err := c.ChargeResponse(int64(c.Resp.Size())); err != nil {
-		if !isRecorded { // the request queues for the memory, and runs again
+		if !mustStand { // the request queues for the memory, and runs again
 			return err
 		}
 		c.replaceAnswer("this node has no memory for its response")

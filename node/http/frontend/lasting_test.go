@@ -73,6 +73,16 @@ func TestATryCountsHoweverItsRunEnds(t *testing.T) {
 		"a type not UTF-8": {then: func(c *Context) error { return c.Raw(403, "\xff", nil) }},
 		"a panic":          {padding.Default, func(*Context) error { panic("no") }},
 		"a hungry script":  {padding.Default, func(c *Context) error { c.ChargeScript(99 * mib); return nil }},
+		"no memory for the response": {then: func(c *Context) error {
+			unread := c.Frontend.cfg.Budget.Responses.Lease(c.budgetCaller())
+			unread.ForceSize(8 * mib)
+			return c.Raw(403, "", make([]byte, mib))
+		}},
+		"a hang-up on a script": {then: func(c *Context) error {
+			hangUp()
+			c.SetApplyWrites(c.ScriptContext().Err() == nil)
+			return nil
+		}},
 		"a hang-up": {padding.Default, func(c *Context) error {
 			hangUp()
 			c.SetApplyWrites(c.Ctx.Err() == nil)

@@ -37,6 +37,8 @@ func allocatingHandler(c *Context) error {
 	}
 	if c.Endpoint.Mode == ReadWrite {
 		c.Tx().Map("m").Put([]byte("k"), make([]byte, size("write")))
+	}
+	if size("script") > 0 {
 		c.SetApplyWrites(true)
 	}
 	c.ChargeScript(int64(size("script"))) // a script may ignore the refusal

@@ -195,8 +195,14 @@ func TestABuiltinAppCanBeConfidential(t *testing.T) {
 }
 
 func TestAScriptThatHasInsistedKeepsItsWritesAtEachLimit(t *testing.T) {
+	for _, setting := range []string{"true", "false"} {
+		t.Run("confidential "+setting, func(t *testing.T) { checkLimitsKeepWrites(t, setting) })
+	}
+}
+
+func checkLimitsKeepWrites(t *testing.T, setting string) {
 	s := service.Start(t, service.Options{Nodes: 1, App: service.WriteApp(t, `{
-		"confidential": true, "endpoints": {"/try": {"post": {
+		"confidential": `+setting+`, "endpoints": {"/try": {"post": {
 		"js_module": "m.js", "js_function": "f", "mode": "readwrite", "authn_policies": []
 	}}}}`, `export function f({body}) {
 			ccf.kv.tries.set(body.arrayBuffer(), body.arrayBuffer());
@@ -219,5 +225,6 @@ func TestAScriptThatHasInsistedKeepsItsWritesAtEachLimit(t *testing.T) {
 	try("ccf.kv.tries.size").Must(200).Text("5")
 	n := s.Leader()
 	s.Stop()
-	fixture.Equal(t, len(s.LogLines(n, "a try"))+len(s.LogLines(n, "/app/try")), 0)
+	logged := len(s.LogLines(n, "a try")) + len(s.LogLines(n, "/app/try"))
+	fixture.Equal(t, logged == 0, setting == "true", logged)
 }
