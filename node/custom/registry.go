@@ -135,7 +135,7 @@ func restrictTable(o Options, table string) Restriction {
 // compiledEndpoints returns the endpoints of the program. No installed endpoint can replace them,
 // so they can neither disable installing nor bypass an endpoint's authentication.
 func compiledEndpoints(c *frontend.Context) []frontend.Endpoint {
-	actor, _ := c.Frontend.Actor(c.Actor)
+	actor, _ := c.Frontend.Actor("app") // c may be no request, and the routes are cached
 	return actor.Endpoints
 }
 

@@ -1,6 +1,7 @@
 package custom
 
 import (
+	"strings"
 	"testing"
 
 	"concordat/node/app"
@@ -40,4 +41,20 @@ func TestInstalledScriptsHaveNoJobsOrEvents(t *testing.T) {
 		"events":   alice.Call("GET", "/app/events", "").Status,
 	}, map[string]int{"now": 200, "schedule": 500, "emit": 500, "events": 500})
 	fixture.Equal(t, len(s.AdvanceTime(0))+len(alice.Events()), 0)
+}
+
+// The routes are made once, for the first that needs them. That may be the planner of jobs.
+func TestNoInstalledScriptHidesAnEndpointOfTheProgram(t *testing.T) {
+	s := apptest.New(t, func(a *app.App) error {
+		r, err := New(a, Options{})
+		a.Handle("PUT", "/install", func(c *app.Ctx) error { return r.Install(c, c.Body()) },
+			app.Auth(app.UserCert))
+		a.Handle("GET", "/own", func(c *app.Ctx) error { return c.JSON(1) }, app.Auth(app.UserCert))
+		return err
+	})
+	alice := s.User("alice", nil)
+	alice.Call("PUT", "/app/install", strings.Replace(overreachingBundle, "/now", "/{any}", 1))
+	s.AdvanceTime(0)
+	fixture.Equal(t, alice.Call("GET", "/app/other", "").Status, 200)
+	fixture.Equal(t, string(alice.Call("GET", "/app/own", "").Body), "1")
 }
