@@ -23,6 +23,15 @@ func (r *Replica) SetStandby(standby bool) {
 	})
 }
 
+// SetOpposed names the voters that this node's operator keeps from leading. That takes effect once
+// a quorum names the same one.
+func (r *Replica) SetOpposed(ids []uint64) { r.withCore(func(c *core.Core) { c.SetOpposed(ids) }) }
+
+// SetLimits gives this node's health.Stance.Limits.
+func (r *Replica) SetLimits(limits []uint64) {
+	r.withCore(func(c *core.Core) { c.SetLimits(limits) })
+}
+
 // NoticeFor returns what this node tells a peer of its health.
 func (r *Replica) NoticeFor(peer uint64) (n health.Notice) {
 	r.withCore(func(c *core.Core) { n = c.NoticeFor(peer) })

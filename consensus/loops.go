@@ -280,7 +280,9 @@ func (r *Replica) Stop(ctx context.Context) error {
 		return nil
 	}
 	r.RefuseLeadership()
-	r.tryTransfer(ctx)
+	if !r.Health().LacksQuorum {
+		r.tryTransfer(ctx)
+	}
 	err := r.drainPending(ctx)
 	r.shutdownOnce(nil, func() {})
 	ended := make(chan struct{})
@@ -316,6 +318,9 @@ func (r *Replica) drainPending(ctx context.Context) error {
 		})
 		if !pending {
 			return nil
+		}
+		if r.Health().LacksQuorum {
+			return errors.New("stopped with transactions pending: there is no working quorum")
 		}
 		select {
 		case <-changed:

@@ -11,7 +11,7 @@ import (
 	"concordat/consensus/health"
 )
 
-// This file keeps a node that is sick or on standby from leading (DESIGN.md, Health).
+// This file keeps a node that is sick, on standby or outranked from leading (DESIGN.md, Health).
 
 // lastResortAfterElectionTimeouts is the number of election timeouts without a leader after which
 // any node stands for election. It may have the only log that can win, or all may be sick.
@@ -52,7 +52,7 @@ func (c *Core) tickLead() {
 		return
 	}
 	l.givingWayFor = 0
-	if !c.health.own.Standby || c.ticks < l.nextHandOver {
+	if own := c.health.own; !own.Standby && !own.Outranked || c.ticks < l.nextHandOver {
 		return
 	}
 	// A node on probation may have just given way to this one.
@@ -71,14 +71,6 @@ func (c *Core) reliefSuccessor() uint64 {
 	if !stall.Disables() {
 		return 0
 	}
-	// Raft counts ticks until it deposes a leader that hears no quorum, and a starved node has few.
-	// Its heartbeats would keep the others from an election meanwhile.
-	if stall.Part == health.Processor && !c.isQuorum(func(id uint64) bool {
-		p := h.peers[id]
-		return p == nil || p.messages.Age() <= c.cfg.StallTimeout
-	}) {
-		return c.longestLog(func(r health.Report) bool { return !r.Stall.Disables() })
-	}
 	// Disks that are equally slow stall one after the other. So the others must have shown that
 	// theirs are faster.
 	if stall.Part == health.Disk && c.log.stableTo < c.log.lastIndex() &&
@@ -91,7 +83,7 @@ func (c *Core) reliefSuccessor() uint64 {
 	}) {
 		return 0
 	}
-	return c.longestLog(func(r health.Report) bool { return !r.Stall.Disables() && !r.Probation })
+	return c.longestLog(isFitSuccessor)
 }
 
 // giveWay tries a transfer, which loses no transaction, and steps down if that does not succeed
@@ -127,11 +119,8 @@ func (c *Core) canWinElection(successor uint64) bool {
 		return c.hasWholeLog(successor) || c.isQuorum(canVote)
 	}
 	// A vote waits for the disk, so this node has none. Disks of one size fill up one after the
-	// other, so a node that has yet to store entries gets the time to report a stall of its own.
-	wouldHaveReported := c.health.clock.Now >= c.lead.stepDownAt+c.cfg.StallTimeout
-	return c.isQuorum(func(id uint64) bool {
-		return canVote(id) && (c.hasWholeLog(id) || wouldHaveReported)
-	})
+	// other, so a node that has yet to store entries may have none either.
+	return c.isQuorum(func(id uint64) bool { return canVote(id) && c.hasWholeLog(id) })
 }
 
 func (c *Core) hasWholeLog(id uint64) bool {
@@ -170,11 +159,11 @@ func (c *Core) outbidSuccessor(m *Message) {
 	}
 }
 
-// standInForShorterLog lets a node on standby stand at once if it has no leader, and a node with a
-// shorter log asks for its pre-vote. That node may be the only other one, and then cannot win.
+// standInForShorterLog lets a node that is on standby or outranked stand at once if it has no
+// leader, and a node with a shorter log asks for its pre-vote. That node may be the only other one,
+// and then cannot win.
 func (c *Core) standInForShorterLog(m *Message) {
-	own := c.health.own
-	if m.GetType() != raftpb.MsgPreVote || !own.Standby || own.Stall.Disables() ||
+	if m.GetType() != raftpb.MsgPreVote || c.health.own.Stall.Disables() ||
 		c.leader != raft.None || c.mayStand() {
 		return
 	}
@@ -191,11 +180,14 @@ func (c *Core) hasLongerLog(request *Message) bool {
 }
 
 // endLead records that this node has stopped leading. A leader that the others have replaced while
-// its ticks were late counts as one that gave way.
+// its ticks or its commits were late counts as one that gave way.
 func (c *Core) endLead() {
 	part := c.lead.givingWayFor
 	if part == 0 && c.health.clock.TickAge() > c.cfg.StallTimeout/2 {
 		part = health.Processor
+	}
+	if part == 0 && c.health.standstill.isOverdue {
+		part = health.Replication
 	}
 	if part != 0 {
 		c.health.probation.GaveWay(c.health.clock.Now, part, c.cfg.StallTimeout)

@@ -7,7 +7,7 @@ import (
 )
 
 // This file measures the age of unfinished work at each tick, and judges this node and its peers by
-// it (DESIGN.md, Health). giveway.go acts on the result.
+// it (DESIGN.md, Health). giveway.go and support.go act on the result.
 
 const (
 	// An append above largeAppendBytes begins to age when a disk of minDiskBytesPerSecond would
@@ -25,6 +25,8 @@ type healthState struct {
 	own                health.Report
 	finding            health.Stall // of the leader, about this node
 	peers              map[uint64]*peerHealth
+	stance             health.Stance
+	standstill         standstill
 
 	// The numbers of the last Append and SignJob that were requested, and that are done.
 	appendsRequested, appendsDone uint64
@@ -48,10 +50,14 @@ type peerHealth struct {
 	// The peer's notices, and its responses to pings. One of release 0.4.0 has neither.
 	notices, pongs health.Silence
 	pongLinkAge    time.Duration // as the last response showed it
-	// messages are the peer's messages of raft. Their silence goes by the health clock.
-	messages health.Silence
-	// maxHeartbeatInterval is that of the peer's last notice.
+	// These are from the peer's last notice.
 	maxHeartbeatInterval time.Duration
+	work                 health.Work
+	stance               health.Stance
+	// What a quorum has against the peer, and for how long the others could have done without it.
+	verdict      health.Verdict
+	objection    objection
+	outrankedFor time.Duration
 	// Fields of a leader: the committed entries that the peer lacks, and what follows from them.
 	lag     health.Backlog
 	finding health.Stall
@@ -75,6 +81,8 @@ type Health struct {
 	// LastCommitWait is how long the transactions of the newest commit had waited, and
 	// SinceLastCommit how long ago that was.
 	LastCommitWait, SinceLastCommit time.Duration
+	// LacksQuorum means that this node knows a leader, but nothing can commit under it.
+	LacksQuorum bool
 	// Timeout is Config.StallTimeout.
 	Timeout time.Duration
 }
@@ -93,7 +101,7 @@ func (c *Core) ObserveLink(peer uint64, age time.Duration) {
 // ObserveNotice records what a peer says of itself and of this node.
 func (c *Core) ObserveNotice(peer uint64, n health.Notice) {
 	if p := c.health.peers[peer]; p != nil {
-		p.report = n.Own
+		p.report, p.work, p.stance = n.Own, n.Work, n.Stance
 		p.inboundAge, p.maxHeartbeatInterval = n.LinkAge, n.MaxHeartbeatInterval
 		p.notices.Break()
 	}
@@ -106,7 +114,10 @@ func (c *Core) ObserveNotice(peer uint64, n health.Notice) {
 // node, which would otherwise keep itself alive.
 func (c *Core) NoticeFor(peer uint64) health.Notice {
 	interval := time.Duration(c.cfg.HeartbeatTick) * health.MaxTickInterval(c.cfg.StallTimeout)
-	n := health.Notice{Own: c.health.own, MaxHeartbeatInterval: interval}
+	n := health.Notice{
+		Own: c.health.own, MaxHeartbeatInterval: interval, Work: c.ownWork(),
+		Stance: c.health.stance,
+	}
 	if p := c.health.peers[peer]; p != nil {
 		n.Finding, n.LinkAge = p.finding, p.outboundAge
 	}
@@ -118,7 +129,7 @@ func (c *Core) Health() Health {
 	h := &c.health
 	out := Health{
 		Own: h.own, Peers: make(map[uint64]health.Report, len(h.peers)),
-		CommitWait: h.commitWait, LastCommitWait: h.lastCommitWait,
+		CommitWait: h.commitWait, LastCommitWait: h.lastCommitWait, LacksQuorum: c.lacksQuorum(),
 		SinceLastCommit: h.clock.Now - h.lastCommitAt, Timeout: c.cfg.StallTimeout,
 	}
 	out.Own.Stall = h.own.Stall.Or(h.finding)
@@ -138,7 +149,7 @@ func (c *Core) reportOn(id uint64) health.Report {
 		return health.Report{}
 	}
 	r := p.report
-	r.Stall = r.Stall.Or(p.finding)
+	r.Stall, r.Verdict = r.Stall.Or(p.finding), p.verdict
 	r.Probation = r.Probation || !p.isTalking(c.cfg.StallTimeout)
 	return r
 }
@@ -180,7 +191,6 @@ func (c *Core) tickHealth(now time.Duration) time.Duration {
 	step, tickAge := h.clock.Tick(now, timeout)
 	c.trackPeers()
 	c.ageLinks(now)
-	c.ageMessages()
 	ages := c.measureOwnWork()
 	ages[health.Processor] = tickAge
 	for part := range ages {
@@ -225,16 +235,6 @@ func (c *Core) ageLinks(now time.Duration) {
 		}
 		p.pongs.Tick(now)
 		p.outboundAge = p.pongLinkAge + p.pongs.Age()
-	}
-}
-
-// ageMessages finds for how long each peer has sent no message of raft.
-func (c *Core) ageMessages() {
-	for id, p := range c.health.peers {
-		if c.ticks-c.lastHeard[id] <= 1 {
-			p.messages.Break()
-		}
-		p.messages.Tick(c.health.clock.Now)
 	}
 }
 

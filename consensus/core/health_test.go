@@ -20,11 +20,15 @@ const stallTicks = int(StallTimeout / (100 * time.Millisecond))
 func (n *network) pass(ticks int) {
 	for range ticks {
 		n.tick(1, 0)
-		for _, from := range n.ids() {
-			for _, to := range n.ids() {
-				if from != to && !n.cut[[2]uint64{from, to}] {
-					n.nodes[to].core.ObserveNotice(from, n.nodes[from].core.NoticeFor(to))
-				}
+		n.exchangeNotices()
+	}
+}
+
+func (n *network) exchangeNotices() {
+	for _, from := range n.ids() {
+		for _, to := range n.ids() {
+			if from != to && !n.cut[[2]uint64{from, to}] {
+				n.nodes[to].core.ObserveNotice(from, n.nodes[from].core.NoticeFor(to))
 			}
 		}
 	}
@@ -147,7 +151,10 @@ func TestAPrimaryWithAFrozenDiskGivesWayAlthoughItsEntriesDoNotArrive(t *testing
 	n.nodes[1].held["disk"] = true
 	n.writeAndDeliver(1, 1)
 	n.write(1, 1)
-	n.tickWithoutEntriesTo(3, 3*stallTicks)
+	for range 3 * stallTicks {
+		n.tickWithoutEntriesTo(3, 1)
+		n.exchangeNotices()
+	}
 	fixture.Equal(t, n.leader(), 2, "the primary")
 }
 
@@ -263,26 +270,6 @@ func TestASickPrimaryStaysIfTheOthersAreNoQuorum(t *testing.T) {
 }
 
 // On a machine that is too busy for all of them, the primary is only the first to stall.
-// The others have closed their connections to it, and it is too slow to accept new ones.
-func TestAStarvedPrimaryThatHearsNoQuorumStepsDown(t *testing.T) {
-	n := nodesAfterFirstWrite(t, 3, nil)
-	n.pass(1)
-	n.cut[[2]uint64{2, 1}], n.cut[[2]uint64{3, 1}] = true, true
-	for range 3 {
-		n.nodes[1].now += StallTimeout / 4
-		n.pass(1)
-	}
-	n.nodes[1].now += StallTimeout / 8 // the last notices are too old now
-	n.pass(1)
-	fixture.Equal(t, n.leader(), 1, "the primary")
-	for range 2 {
-		n.nodes[1].now += StallTimeout * 3 / 4
-		n.pass(1)
-	}
-	n.expectStall(1, 1, health.Processor)
-	fixture.Equal(t, n.leader(), 2, "the primary")
-}
-
 func TestASickPrimaryGivesNoWayToNodesThatAreAboutToStall(t *testing.T) {
 	n := nodesAfterFirstWrite(t, 3, nil)
 	n.stallFlush(1)

@@ -30,6 +30,10 @@ func (c *Core) Step(m *Message) error {
 	if m.GetType() == raftpb.MsgTimeoutNow && c.health.own.Stall.Disables() {
 		return nil // the leader has not heard of the stall yet
 	}
+	if c.ignores(m) {
+		c.observePace(m) // a leader that is back at its pace may win its followers back
+		return nil
+	}
 	if m.GetType() == raftpb.MsgSnap {
 		return c.handleSnapshotOffer(m)
 	}
@@ -47,6 +51,7 @@ func (c *Core) Step(m *Message) error {
 	}
 	c.confirmOrigin(m)
 	c.observePace(m)
+	c.admitCandidate(m)
 	err := c.rawNode.Step(m)
 	c.outbidSuccessor(m)
 	c.standInForShorterLog(m)

@@ -95,11 +95,12 @@ func (c *Core) isFullyCommitted() bool {
 }
 
 // bestSuccessor returns the voter to which a transfer goes; 0 for none. If this node is about to
-// leave, one on standby will do: the service would otherwise wait for the last resort.
+// leave or outranked, one on standby will do: the service would otherwise wait for the last resort.
 func (c *Core) bestSuccessor() uint64 {
 	isLeaving := c.lead.willStop || c.isRetiring()
 	return c.longestLog(func(r health.Report) bool {
-		return r.MayLead() || isLeaving && !r.Stall.Disables()
+		return r.MayLead() ||
+			!r.Stall.Disables() && (isLeaving || c.health.own.Outranked && !r.Outranked)
 	})
 }
 
@@ -120,9 +121,11 @@ func (c *Core) longestLog(qualifies func(health.Report) bool) (best uint64) {
 	return best
 }
 
-// reluctance puts a successor on probation after the others, and one on standby last.
+// reluctance puts a successor after the others if it is on probation, on standby or outranked.
 func reluctance(r health.Report) int {
 	switch {
+	case r.Outranked:
+		return 3
 	case r.Standby:
 		return 2
 	case r.Probation:

@@ -4,23 +4,17 @@ import (
 	"bytes"
 	"time"
 
-	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// This file lets followers replace a leader whose messages only trickle (DESIGN.md, Health). Such a
-// leader may lack the processor time to give way, and each of its messages restarts raft's election
-// timer. So a follower puts the time by which the leader is late back on that timer.
+// This file finds a leader whose messages only trickle (DESIGN.md, Health). Such a leader may lack
+// the processor time to give way, and each of its messages restarts raft's election timer.
 
 // leaderPace is what a follower knows of the pace of one leader's messages.
 type leaderPace struct {
 	leader, term uint64
 	// lateness grows with the time, and each sign of work takes the leader's interval off it.
 	lateness time.Duration
-	// silence is the time since the leader's last message.
-	silence time.Duration
-	// carryOver is the lateness at that message, until it is back on raft's timer.
-	carryOver time.Duration
 	// The highest commit index of the leader's messages, and the context of its last heartbeat.
 	commitIndex uint64
 	readContext []byte
@@ -53,60 +47,21 @@ func (c *Core) leaderHeartbeatInterval() time.Duration {
 // observePace sees each message before raft does.
 func (c *Core) observePace(m *Message) {
 	p := &c.pace
-	switch m.GetType() {
-	case raftpb.MsgHeartbeat, raftpb.MsgApp:
-		if m.GetTerm() < p.term {
-			return
-		}
-		if m.GetTerm() > p.term {
-			*p = leaderPace{leader: m.GetFrom(), term: m.GetTerm()}
-		}
-		if p.observeWork(m) {
-			p.lateness = max(p.lateness-c.leaderHeartbeatInterval(), 0)
-		}
-		p.silence, p.carryOver = 0, p.lateness
-	case raftpb.MsgPreVote, raftpb.MsgVote:
-		if c.leader == p.leader && m.GetTerm() > p.term && p.lateness >= c.minElectionTimeout() {
-			c.abandonLateLeader(m)
-		}
+	if m.GetType() != raftpb.MsgHeartbeat && m.GetType() != raftpb.MsgApp || m.GetTerm() < p.term {
+		return
+	}
+	if m.GetTerm() > p.term {
+		*p = leaderPace{leader: m.GetFrom(), term: m.GetTerm()}
+	}
+	if p.observeWork(m) {
+		p.lateness = max(p.lateness-c.leaderHeartbeatInterval(), 0)
 	}
 }
 
-// abandonLateLeader lets raft answer a candidate, which it ignores while it has heard from a leader
-// lately. If the candidate cannot get this node's vote, this node stands itself.
-func (c *Core) abandonLateLeader(request *Message) {
-	if c.hasLongerLog(request) && c.canReplaceLeader() {
-		_ = c.rawNode.Campaign() // as in Campaign
-	} else {
-		_ = c.rawNode.ForgetLeader() // a follower does not refuse this
-	}
-}
-
-// tickPace advances raft's election timer by the leader's lateness, once its next heartbeat is
-// overdue too. So a leader that is back at its pace is safe at once.
 func (c *Core) tickPace(step time.Duration) {
-	p, interval := &c.pace, c.leaderHeartbeatInterval()
-	if interval == 0 {
-		return
+	if c.leaderHeartbeatInterval() > 0 {
+		c.pace.lateness = min(c.pace.lateness+step, 2*c.minElectionTimeout())
 	}
-	p.lateness, p.silence = min(p.lateness+step, 2*c.minElectionTimeout()), p.silence+step
-	if p.carryOver == 0 || p.silence <= interval || !c.canReplaceLeader() {
-		return
-	}
-	ticks := p.carryOver * time.Duration(c.cfg.ElectionTick) / c.minElectionTimeout()
-	for p.carryOver = 0; ticks > 0 && c.rawNode.BasicStatus().Lead != raft.None; ticks-- {
-		c.rawNode.Tick()
-	}
-	c.processReady()
 }
 
-// canReplaceLeader reports whether this node would do as a successor, and can be elected without
-// the leader's vote.
-func (c *Core) canReplaceLeader() bool {
-	own := c.health.own
-	return c.leader == c.pace.leader && own.MayLead() && !own.Probation &&
-		c.isQuorum(func(id uint64) bool {
-			p := c.health.peers[id]
-			return p == nil || id != c.leader && p.isTalking(c.cfg.StallTimeout)
-		})
-}
+func (c *Core) isLeaderLate() bool { return c.pace.lateness >= c.minElectionTimeout() }

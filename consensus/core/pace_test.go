@@ -92,6 +92,7 @@ func TestABackupWithALongerLogReplacesALatePrimaryAtOnce(t *testing.T) {
 	n.writeAndDeliver(1, 1)
 	n.partitionNode(1)
 	n.nodes[3].core.pace.lateness = StallTimeout
+	n.tick(1, 3)
 	n.nodes[2].core.Campaign()
 	n.run()
 	n.expectBackupsFollow(3)

@@ -52,6 +52,9 @@ func (s *Silence) Tick(now time.Duration) {
 	s.age = max(now-s.since, 0)
 }
 
+// HasBegun reports whether a message has ever come.
+func (s *Silence) HasBegun() bool { return s.hasBegun }
+
 // Age returns the length of the silence.
 func (s *Silence) Age() time.Duration { return s.age }
 

@@ -60,6 +60,9 @@ func (s Stall) IsZero() bool { return s.Part == 0 }
 // not count for a quorum, and does not lead.
 func (s Stall) Disables() bool { return s.Part != 0 && s.Part != Log }
 
+// IsLocal reports whether the stall disables the node, and no other node can have caused it.
+func (s Stall) IsLocal() bool { return s.Disables() && s.Part != Link && s.Part != Replication }
+
 // Or returns the stall that matters more, and s if they matter equally.
 func (s Stall) Or(other Stall) Stall {
 	if s.IsZero() || !s.Disables() && other.Disables() {
@@ -86,7 +89,9 @@ type Report struct {
 	// Probation means that the node has stalled lately, is half way to a stall, or has not told of
 	// itself lately. A sick primary does not give way to it.
 	Probation bool
+	// Verdict is not sent: each node counts the objections itself.
+	Verdict
 }
 
-// MayLead reports whether the node is able and willing to lead.
-func (r Report) MayLead() bool { return !r.Stall.Disables() && !r.Standby }
+// MayLead reports whether the node is able, willing and wanted to lead.
+func (r Report) MayLead() bool { return !r.Stall.Disables() && !r.Standby && !r.Outranked }

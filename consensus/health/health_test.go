@@ -2,6 +2,7 @@ package health
 
 import (
 	"encoding/hex"
+	"reflect"
 	"testing"
 	"time"
 
@@ -99,9 +100,13 @@ func TestNoticeVector(t *testing.T) {
 		Finding: Stall{Replication, 258 * time.Millisecond}, LinkAge: 9 * time.Millisecond,
 		MaxHeartbeatInterval: 416 * time.Millisecond,
 	}
-	fixture.Equal(t, hex.EncodeToString(n.Marshal()), "0302581b0000070201000009000000a0010000")
+	const released = "02581b0000070201000009000000a0010000" // by 0.5.0, after the flags
+	got, _ := ParseNotice(fixture.Must(hex.DecodeString("03" + released))(t))
+	fixture.DeepEqual(t, got, n)
+	n.Work, n.Stance = Work{300, 5, true}, Stance{6, []uint64{7}, []uint64{8, 9}}
+	fixture.Equal(t, hex.EncodeToString(n.Marshal()), "07"+released+"03ac0205060107020809")
 	got, ok := ParseNotice(append(n.Marshal(), "of a newer release"...))
-	fixture.Equal(t, got, n)
+	fixture.DeepEqual(t, got, n)
 	fixture.Equal(t, ok, true)
 	if _, ok := ParseNotice(nil); ok {
 		t.Error("an empty ping has a notice")
@@ -112,7 +117,7 @@ func FuzzParseNotice(f *testing.F) {
 	f.Add(Notice{Own: Report{Stall: Stall{200, time.Second}}}.Marshal())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		n, ok := ParseNotice(b)
-		if again, _ := ParseNotice(n.Marshal()); ok && again != n {
+		if again, _ := ParseNotice(n.Marshal()); ok && !reflect.DeepEqual(again, n) {
 			t.Errorf("%+v became %+v", n, again)
 		}
 		if s := n.Own.Stall; (s.Part.String() == "") != s.IsZero() {

@@ -18,18 +18,23 @@ type Notice struct {
 	// MaxHeartbeatInterval is the longest average interval between the sender's heartbeats while it
 	// leads and has the processor. Each operator configures the timeouts of its own node.
 	MaxHeartbeatInterval time.Duration
+	// A node of release 0.5.0 tells neither of these.
+	Work   Work
+	Stance Stance
 }
 
 // An encoded notice has a byte of flags, two stalls, the age of the link, and the interval of
 // heartbeats. A stall is its part and its age. Ages and the interval are milliseconds, as u32
-// little endian. Newer releases may add flags, parts and bytes.
+// little endian. Three lists follow: the waiting bytes, the progress and the failing primary; the
+// opposed nodes; and the limits. Newer releases may add flags, parts and bytes.
 const (
 	ageSize    = 4
 	stallSize  = 1 + ageSize
 	noticeSize = 1 + 2*stallSize + 2*ageSize
 
-	flagStandby   = 1
-	flagProbation = 2
+	flagStandby     = 1
+	flagProbation   = 2
+	flagLacksQuorum = 4
 )
 
 // Marshal encodes a notice.
@@ -41,10 +46,15 @@ func (n Notice) Marshal() []byte {
 	if n.Own.Probation {
 		b[0] |= flagProbation
 	}
+	if n.Work.LacksQuorum {
+		b[0] |= flagLacksQuorum
+	}
 	for _, s := range []Stall{n.Own.Stall, n.Finding} {
 		b = appendAge(append(b, byte(s.Part)), s.Age)
 	}
-	return appendAge(appendAge(b, n.LinkAge), n.MaxHeartbeatInterval)
+	b = appendAge(appendAge(b, n.LinkAge), n.MaxHeartbeatInterval)
+	b = appendList(b, uint64(n.Work.WaitingBytes), n.Work.Progress, n.Stance.Failing)
+	return appendList(appendList(b, n.Stance.Opposed...), n.Stance.Limits...)
 }
 
 func appendAge(b []byte, age time.Duration) []byte {
@@ -62,6 +72,12 @@ func ParseNotice(b []byte) (n Notice, ok bool) {
 	}
 	n.Finding, n.LinkAge = parseStall(b[1+stallSize:]), parseAge(b[1+2*stallSize:])
 	n.MaxHeartbeatInterval = parseAge(b[noticeSize-ageSize:])
+	if numbers, rest := cutList(b[noticeSize:]); len(numbers) >= 3 {
+		n.Work = Work{uint32(numbers[0]), numbers[1], b[0]&flagLacksQuorum != 0}
+		n.Stance.Failing = numbers[2]
+		n.Stance.Opposed, rest = cutList(rest)
+		n.Stance.Limits, _ = cutList(rest)
+	}
 	return n, true
 }
 

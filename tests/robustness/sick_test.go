@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os/exec"
 	"slices"
 	"strings"
@@ -53,6 +54,13 @@ func TestSickNodes(t *testing.T) {
 	for _, f := range sick.Faults {
 		t.Run(f.Name+" at the primary", func(t *testing.T) { s.suffer(t, f, true) })
 		t.Run(f.Name+" at a backup", func(t *testing.T) { s.suffer(t, f, false) })
+	}
+	disabling := slices.DeleteFunc(slices.Clone(sick.Faults),
+		func(f sick.Fault) bool { return !f.Disables })
+	sample := rand.New(rand.NewPCG(*firstSeed, 0)).Perm(len(disabling))
+	for _, i := range sample[:soak.Choose(1, len(sample))] {
+		f := disabling[i]
+		t.Run(f.Name+" beside a late backup", func(t *testing.T) { s.sufferBesideLateBackup(t, f) })
 	}
 	service.Wait(t, "the history is long enough", func() bool {
 		return rec.ResponseCount() >= minAnswers
@@ -118,6 +126,29 @@ func (s *sickService) suffer(t *testing.T, f sick.Fault, atPrimary bool) {
 	after := fixture.Must(s.Network(t.Context(), witness))(t)
 	if mustGiveWay && after.Primary == victim.ID || !mustGiveWay && after != before {
 		t.Errorf("node %s is sick, and the lead went from %+v to %+v", victim.ID, before, after)
+	}
+}
+
+// sufferBesideLateBackup holds a pair of faults to the oracle of tests/sim. If the primary were
+// off, the others would stand within one and a half timeouts.
+func (s *sickService) sufferBesideLateBackup(t *testing.T, f sick.Fault) {
+	primary := s.awaitWell(t)
+	late := s.Nodes()[(primary.Index+1)%len(s.hosts)]
+	fixture.Check(t, s.Pause(late))
+	time.Sleep(s.ElectionTimeout())
+	fixture.Check(t, s.Resume(late))
+	e := fixture.Must(f.Begin(s.users, s.hosts, primary.Index, primary.Index))(t)
+	defer func() { fixture.NoError(t, e.End()) }()
+	service.Wait(t, "another node leads", func() bool {
+		now, err := s.Network(t.Context(), late)
+		return err == nil && now.Primary != "" && now.Primary != primary.ID
+	})
+	settled := time.Now()
+	service.Wait(t, "a new write is committed", func() bool { return e.CommittedSince(settled) })
+	pause, _ := e.LongestPause()
+	t.Logf("the longest pause in commits was %.1f s", pause.Seconds())
+	if limit := s.ElectionTimeout()*3/2 + maxPauseTimeouts*s.ElectionTimeout(); pause > limit {
+		t.Errorf("commits paused for more than %v", limit)
 	}
 }
 

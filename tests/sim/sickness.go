@@ -48,6 +48,8 @@ var (
 	lostPackets  = &ailment{name: "lost large packets", parts: []health.Part{health.Link}}
 	thinLink     = &ailment{name: "thin link", keepsLead: true}
 	starvedTicks = &ailment{name: "starved processor", parts: []health.Part{health.Processor}}
+	// tricklingLink moves a byte now and then, so that no part of its node stalls.
+	tricklingLink = &ailment{name: "trickling link"}
 
 	ailments = []*ailment{
 		frozenDisk, slowDisk, frozenState, stuckSigner, unreadLog, lostPackets, thinLink,
@@ -125,8 +127,8 @@ func (n *node) observeAges() {
 func (w *world) sickLinkDelay(from, to *node, bytes int) time.Duration {
 	// The message begins to leave when those before it have left.
 	wait := max(w.linkBetween(from, to).orderedFreeAt-w.now, 0)
-	if from.has(lostPackets) && bytes > largePacket {
-		return max(from.sickDelay(lostPackets)-wait, 0)
+	if (from.has(lostPackets) || from.has(tricklingLink)) && bytes > largePacket {
+		return max(from.sickDelay(from.sickness.ailment)-wait, 0)
 	}
 	thinFor := max(from.sickDelay(thinLink), to.sickDelay(thinLink))
 	return min(time.Duration(bytes)*time.Second/thinBytesPerSecond, max(thinFor-wait, 0))
@@ -169,20 +171,27 @@ func (n *node) runRead(j *core.ReadJob) {
 // RunSick runs one seed with three or five nodes, and each ailment at the primary, at a backup and
 // at all nodes.
 func RunSick(seed uint64, trace func(string)) Result {
+	return runQuiet(seed, 3+2*int(seed%2), trace, func(w *world) {
+		for _, i := range w.rng.Perm(3 * len(ailments)) {
+			w.runEpisode(ailments[i/3], victims(i%3))
+		}
+	})
+}
+
+// runQuiet runs a scenario on a service without other faults. Memory holds few of its entries.
+func runQuiet(seed uint64, nodes int, trace func(string), scenario func(*world)) Result {
 	w := newWorld(seed, trace)
-	w.founders, w.mode, w.maxPending = 3+2*int(seed%2), core.SyncCommit, 50
+	w.founders, w.mode, w.maxPending = nodes, core.SyncCommit, 50
 	w.runPlan.disk, w.signing, w.verify = time.Millisecond, time.Millisecond, time.Millisecond
 	w.clients, w.pause, w.loss, w.dup, w.tail = 2, 40*time.Millisecond, 0, 0, 0
-	w.raftBytes, w.kept = max(w.raftBytes, 20_000), 1000
+	w.raftBytes, w.kept, w.tailBytes = max(w.raftBytes, 20_000), 1000, 5000
 	w.disasterAt, w.autoReplace, w.stallTimeout, w.onlySickness = 0, false, stallTimeout, true
 	w.links = &linkPlan{bytesPerSecond: 5_000_000, delay: time.Millisecond, minWindow: 5000}
 	w.catchBroken(seed, func() {
 		w.startService()
 		w.runOperator()
 		w.runFor(4*stallTimeout, func() {})
-		for _, i := range w.rng.Perm(3 * len(ailments)) {
-			w.runEpisode(ailments[i/3], victims(i%3))
-		}
+		scenario(w)
 		w.length = w.now
 		if w.run(); w.failed == nil {
 			w.checkEnd()
