@@ -53,6 +53,8 @@ type exit struct {
 	uptime time.Duration
 	// wasKilled: it did not stop in time. survives: even the kill has not ended it.
 	wasKilled, survives bool
+	// lacksReason: its output does not end with a message of the node.
+	lacksReason bool
 }
 
 // supervise runs the process, and again whenever it ends, until the context ends.
@@ -122,6 +124,9 @@ func (c *child) describeEnd(e exit, wasAsked bool) error {
 		return fmt.Errorf("the %s did not stop, and was killed", c.name)
 	case wasAsked:
 		return nil
+	case code > 0 && e.lacksReason:
+		return &run.ExitError{Code: code, Err: fmt.Errorf(
+			"the %s failed with exit code %d: unless its launcher has said why, it was killed or has crashed, so check the system's log and the memory", c.name, code)}
 	case code > 0:
 		return &run.ExitError{Code: code, Err: fmt.Errorf(
 			"the %s failed with exit code %d: its last line says why", c.name, code)}

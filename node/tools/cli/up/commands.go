@@ -114,7 +114,7 @@ func (s *Site) newCommand(ctx context.Context, line []string) (cmd *exec.Cmd, er
 		name, _, _ := strings.Cut(variable, "=")
 		return slices.Contains(hiddenVariables, name)
 	})
-	// A child gets the stream itself: it knows which of its lines to drop, and counts them.
+	// This program gets the stream itself: it knows which of its lines to drop, and counts them.
 	cmd.Stdout, cmd.Stderr = cmdutil.Stream(s.app.Err), cmdutil.Stream(s.app.Err)
 	nodeproc.SetKillWithParent(cmd)
 	return cmd, nil

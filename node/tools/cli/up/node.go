@@ -16,6 +16,7 @@ import (
 	"concordat/node/attest/platform"
 	"concordat/node/client"
 	"concordat/node/outputs"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/nodeproc"
 )
 
@@ -39,11 +40,19 @@ type nodeRun struct {
 	ownsPIDFile, ownsAddress bool
 	// pid is the node's PID file, once it was seen. Its lock outlasts its removal.
 	pid *os.File
+	// relay is nil if the command is this program.
+	relay *relay
 }
 
 // runNodeOnce is the node's child.run.
 func (s *Site) runNodeOnce(ctx context.Context, args []string) (e exit, err error) {
 	n := &nodeRun{Site: s, exited: make(chan struct{})}
+	if s.nodeLine[0] != thisProgram {
+		if n.relay, err = startRelay(cmdutil.Unescaped(s.app.Err)); err != nil {
+			return e, err
+		}
+		defer func() { e.lacksReason = !n.relay.finish() }()
+	}
 	if err := n.start(ctx, args); err != nil {
 		return e, err
 	}
@@ -80,6 +89,9 @@ func (n *nodeRun) start(ctx context.Context, args []string) (err error) {
 	n.cmd, err = n.newCommand(context.WithoutCancel(ctx), slices.Concat(n.nodeLine, args))
 	if err != nil {
 		return err
+	}
+	if n.relay != nil {
+		n.cmd.Stdout, n.cmd.Stderr = n.relay.input, n.relay.input
 	}
 	nodeproc.SetOwnGroup(n.cmd) // the terminal's signals would kill an enclave
 	n.cmd.WaitDelay = pipeTimeout

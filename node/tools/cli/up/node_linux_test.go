@@ -2,6 +2,7 @@ package up
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -169,5 +170,24 @@ func TestAnEnclaveBehindAScriptGetsNoSignal(t *testing.T) {
 			fixture.Check(t, s.runUntilReady(t))
 			fixture.Equal(t, s.has("stopped"), true)
 		})
+	}
+}
+
+func TestALauncherOutlivesTheReaderOfTheLog(t *testing.T) {
+	reader, log, err := os.Pipe()
+	fixture.Check(t, errors.Join(err, reader.Close()))
+	defer log.Close()
+	s := newWrappedSite(t, "ego", `echo line && exit 7`)
+	s.app.Err = log
+	fixture.Equal(t, cmdutil.ExitCode(s.Run(t.Context(), nil)), 7)
+}
+
+func TestUpPointsOnlyToALineThatIsThere(t *testing.T) {
+	for line, want := range map[string]string{
+		"concordat-node: no ledger": "its last line says why", "node started": "was killed",
+	} {
+		s := newWrappedSite(t, "ego", `echo "`+line+`"; exit 2`)
+		fixture.Fails(t, s.Run(t.Context(), nil), want)
+		fixture.Contains(t, s.app.Err.(*fixture.Log).String(), line)
 	}
 }
