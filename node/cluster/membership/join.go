@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"concordat/governance/features"
@@ -51,7 +50,7 @@ type JoinHandler struct {
 	// runs a new node there.
 	IsRunning func(nodeID string) bool
 	// Reach, unless nil, reports whether this node has opened a channel to a joiner at an address.
-	// It may dial, so it is called last, for a node that would be trusted now.
+	// It may dial, so it is called only for a node whose evidence is verified.
 	Reach func(nodeID, address string) bool
 	// DialError, unless nil, returns why a node was not reached, "" if no dial has failed.
 	DialError func(nodeID string) string
@@ -122,9 +121,10 @@ type joinAttempt struct {
 	req     *Request
 	cert    *x509.Certificate
 	id      string
-	// staleRows are nodes that asked to join at the same address, and do not run any more or have
-	// to give it up.
+	// staleRows are nodes that asked to join at the same address. contender is one of them that
+	// still runs.
 	staleRows []string
+	contender string
 }
 
 // trustsWithoutVote reports whether nodes are trusted without a vote. That is so before members
@@ -193,26 +193,18 @@ func (c *joinAttempt) addNode() (*Response, error) {
 	if err := c.checkUnique(); err != nil {
 		return nil, err
 	}
-	claims, err := c.Evidence.Verify(&c.req.Evidence)
-	if errors.Is(err, attest.ErrUVM) {
-		return nil, newRefusal(BadQuote, textUVM)
+	row, err := c.verifyRow()
+	// Anybody can claim an address, and so does a machine's copy. It belongs to the node that
+	// answers there.
+	if c.contender != "" && (err != nil || c.Reach == nil || !c.Reach(c.id, AddressOf(&row))) {
+		address := comparableAddress(c.req.Info.NodeToNodeInterface)
+		return nil, c.makeRetryable(addressTakenError(address, c.contender))
 	}
 	if err != nil {
-		// only the joining node should know why, and it can check that itself
-		return nil, newRefusal(BadQuote, textUnverified)
-	}
-	if err := CheckPolicy(c.tx, claims, c.cert.RawSubjectPublicKeyInfo); err != nil {
-		return nil, err
-	}
-	if err := c.checkCSR(); err != nil {
-		return nil, err
-	}
-	row := c.pendingRow(claims)
-	if row.Operator, err = c.verifyWarrant(); err != nil {
 		return nil, err
 	}
 	for _, id := range c.staleRows {
-		tables.Nodes.Delete(c.tx, id) // nobody would ever trust it
+		tables.Nodes.Delete(c.tx, id)
 	}
 	if c.mustWait(&row) {
 		return c.addPending(row)
@@ -221,7 +213,31 @@ func (c *joinAttempt) addNode() (*Response, error) {
 	if !reached {
 		return c.addPending(row)
 	}
+	if waitsForThirdFounder(c.tx) && !c.hasFellowFounder(&row) {
+		return c.addPending(row)
+	}
 	return c.addTrusted(row)
+}
+
+// verifyRow returns the Pending row of a node whose evidence, certificate request and warrant hold.
+func (c *joinAttempt) verifyRow() (row tables.NodeInfo, err error) {
+	claims, err := c.Evidence.Verify(&c.req.Evidence)
+	if errors.Is(err, attest.ErrUVM) {
+		return row, newRefusal(BadQuote, textUVM)
+	}
+	if err != nil {
+		// only the joining node should know why, and it can check that itself
+		return row, newRefusal(BadQuote, textUnverified)
+	}
+	if err := CheckPolicy(c.tx, claims, c.cert.RawSubjectPublicKeyInfo); err != nil {
+		return row, err
+	}
+	if err := c.checkCSR(); err != nil {
+		return row, err
+	}
+	row = c.pendingRow(claims)
+	row.Operator, err = c.verifyWarrant()
+	return row, err
 }
 
 // addPending writes the row only once, however often a node asks that is not reached.
@@ -337,53 +353,24 @@ func (c *joinAttempt) checkUnique() error {
 		case jsondoc.Unmarshal(value, &row) != nil || row.Status == tables.NodeRetired:
 		case comparableAddress(row.NodeToNodeInterface) != address &&
 			!(bySeat && row.Address() == c.req.Info.Address()): // as seats compare it
-		case (c.IsRunning == nil || c.IsRunning(id)) && !c.displacesPending(&row):
-			clash = newRefusal(AlreadyExists,
-				"A node with the same published node address %s already exists (node id: n[%s]).",
-				address, id)
 		case row.Status == tables.NodePending:
-			c.staleRows = append(c.staleRows, id)
+			if c.staleRows = append(c.staleRows, id); c.runs(id) {
+				c.contender = id
+			}
+		case c.runs(id):
+			clash = addressTakenError(address, id)
 		}
 		return clash == nil
 	})
 	return c.makeRetryable(clash)
 }
 
-// displacesPending reports whether a node that waits has to give up its address to this one. Where
-// seats are given without a vote, it has to if the seat is this one's, and not its own. Anybody can
-// ask to join at the address of a dead node, and would keep its operator's next node out.
-func (c *joinAttempt) displacesPending(row *tables.NodeInfo) bool {
-	operator, err := c.verifyWarrant()
-	if err != nil || row.Status != tables.NodePending {
-		return false
-	}
-	if tables.JoinsBySeat(c.tx) {
-		own := c.req.Info
-		own.Operator = operator
-		return c.lacksSeat(row) && !c.lacksSeat(&own)
-	}
-	rule, ruled, err := tables.ReplacingNodes.Get(c.tx)
-	return err == nil && ruled && slices.Contains(rule.Operators, operator) &&
-		c.operatorHasSeat(operator) &&
-		!c.operatorHasSeat(row.Operator)
-}
+func (c *joinAttempt) runs(id string) bool { return c.IsRunning == nil || c.IsRunning(id) }
 
-// operatorHasSeat reports whether an operator has the vacant seat at this node's address or, if
-// there is none, a reserved seat, a move to there or a trusted node at its host.
-func (c *joinAttempt) operatorHasSeat(operator string) (holds bool) {
-	vacant := tables.ReadVacantSeats(c.tx)
-	if id := vacant.At(c.req.Info.Address()); id != "" {
-		return vacant[id].Operator == operator
-	}
-	moved := c.req.Info
-	moved.Operator = operator
-	holds = tables.ReservedSeats.Has(c.tx, operator) || tables.FindMove(c.tx, &moved) != nil
-	host, _ := c.req.Info.Seat()
-	tables.Nodes.EachReadable(c.tx, func(_ string, n tables.NodeInfo) {
-		at, of := n.Seat()
-		holds = holds || n.Status == tables.NodeTrusted && at == host && of == operator
-	})
-	return holds
+func addressTakenError(address, id string) error {
+	return newRefusal(AlreadyExists,
+		"A node with the same published node address %s already exists (node id: n[%s]).",
+		address, id)
 }
 
 // makeRetryable lets a node ask again whose seat another one has, if seats are given without a

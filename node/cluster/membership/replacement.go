@@ -43,8 +43,7 @@ type Observation struct {
 	ineligible map[string]string
 }
 
-// maxSeatBackoff bounds the wait for a seat where one node dies after the other. After this time an
-// unsettled node no longer holds up the other seats either.
+// maxSeatBackoff bounds the wait for a seat where one node dies after the other.
 const maxSeatBackoff = time.Hour
 
 // seatChange is a node that may take the seat of another one.
@@ -277,8 +276,8 @@ func (x *replacementSearch) isAlive(id string) bool {
 }
 
 // isSeatAvailable reports whether a dead node's seat can be taken now. The newest node must have
-// settled first. If it died before that, its own seat waits twice as long each time. A node
-// that was told to stop is no sign of a fault, so its seat waits for nothing.
+// had the time to settle. If it died before that, only its own seat waits twice as long each time.
+// A node that was told to stop is no sign of a fault: its seat waits for nothing, and holds none.
 func (x *replacementSearch) isSeatAvailable(out string) bool {
 	if x.hasStopped(out) {
 		return true
@@ -287,7 +286,8 @@ func (x *replacementSearch) isSeatAvailable(out string) bool {
 		return true
 	}
 	if out != x.last.NodeID {
-		return x.Age >= maxSeatBackoff
+		return x.last.Cause == tables.CauseStopped ||
+			x.Age >= time.Duration(x.rule.SettleSeconds)*time.Second
 	}
 	wait := x.silenceTimeout()
 	for range min(x.last.UnsettledDeaths+1, 32) {

@@ -462,3 +462,17 @@ func TestManyClones(t *testing.T) {
 		}
 	}
 }
+
+func TestOneSeatsBackoffHoldsNoOtherSeat(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		w := newRuleFixture(t)
+		w.last = &tables.Replacement{NodeID: "gone", Used: 1, UnsettledDeaths: 9}
+		if w.sight.Age = time.Duration(w.rule.SettleSeconds) * time.Second; restarts {
+			w.last.Cause, w.sight.Age = tables.CauseStopped, 0
+		}
+		w.sight.Silent["gone"] = w.sight.Age
+		w.settle()
+		got, _ := w.choose()
+		fixture.Equal(t, got != nil && got.Replaces == w.ids["dead"], true, restarts)
+	}
+}

@@ -87,19 +87,20 @@ func TestAddressConflictIsRetryableUnderTheRule(t *testing.T) {
 	w.refuses(second, NotYet, "")
 }
 
-// Anybody with the right code can ask to join at any address. That must not keep the operator's
-// next node out.
+// Anybody with the right code can ask to join at any address. That must not keep out the node
+// that answers there.
 func TestForeignOperatorAtADeadNodesAddress(t *testing.T) {
 	o, other := newOperator(t, "operator"), newOperator(t, "other")
 	for name, c := range map[string]struct {
 		stranger, next *Operator
-		ok             bool
+		answers        bool
 	}{
-		"a node of nobody":            {nil, o, true},
-		"a node of another operator":  {other, o, true},
-		"a node of the same operator": {o, o, false},
-		"the stranger comes second":   {o, nil, false},
-		"another operator":            {nil, other, false},
+		"a node of nobody":           {nil, o, true},
+		"a node of another operator": {other, o, true},
+		"a copy of the machine":      {o, o, true},
+		"the copy comes second":      {o, o, false},
+		"the stranger comes second":  {o, nil, false},
+		"another operator":           {nil, other, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newTestEnv(t, tables.ServiceOpen)
@@ -113,7 +114,8 @@ func TestForeignOperatorAtADeadNodesAddress(t *testing.T) {
 				fixture.Check(t, tables.Nodes.Put(tx, dead.key.ID(), dead.info))
 			})
 			fixture.Check(t, w.requestJoinFor(c.stranger))
-			if err := w.requestJoinFor(c.next); !c.ok {
+			w.joins.Reach = func(string, string) bool { return c.answers }
+			if err := w.requestJoinFor(c.next); !c.answers {
 				w.refused(err, NotYet, "")
 			} else {
 				fixture.Check(t, err)

@@ -41,7 +41,10 @@ func TestAnUnreachableJoinerHurtsOnlyItself(t *testing.T) {
 
 	carol.Run(joinLine(carol)).Exits(0)
 	carol.StartNode()
-	carol.Node.WaitOutput("this node is part of the service")
+	// As the second voter she would end the founding by a restart.
+	carol.Node.WaitOutput("the proposal to let this node in is written")
+	carol.Node.Kill()
+	carol.StartNode()
 
 	// Bob joins anew and errs again. Then he corrects the configuration, and keeps the folder.
 	bob.Node.Kill()
@@ -76,6 +79,7 @@ func TestAnUnreachableFounderKeepsItsQuorum(t *testing.T) {
 	waitStatus(t, bob, dialError)
 	carol.Run(joinLine(carol)).Exits(0)
 
+	carol.StartNode()
 	orgs.Forward(t, wrong, alice.PeerAddress(), nil)
 	bob.Node.WaitOutput("this node is part of the service")
 }
