@@ -247,7 +247,7 @@ soak: storms powercuts damage ## what is run now and then, hours: 5000 simulatio
 	$(MAKE) floods FLOOD=10m
 	$(GOTEST) ./tests/e2e/jobs -run Flood -jobs 1000000 -count=1 -v -timeout 1h
 	bash tests/run/machine -long -run UnderAHostsFirmware
-	$(GOTEST) ./tests/sim -run TestSeeds -long -count=1 -v -timeout 5h
+	$(GOTEST) ./tests/sim -run 'TestSeeds|SickMinority' -long -count=1 -v -timeout 5h
 	$(GOTEST) ./tests/robustness -run 'TestDeaths$$' -deaths 30m -count=1 -v -timeout 1h $(ROBUSTNESS_ARGS)
 	$(GOTEST) ./tests/e2e/moves -long -count=1 -v
 	now=$$(date +%s); $(MAKE) hours DURATION=2h SEED=$$now RECORDS=.cache/hours/$$now
@@ -287,7 +287,7 @@ machine-image: need-go ## the image for SEV-SNP, TDX and Azure in dist/machine, 
 firmware: ## build the image's firmware from its source, and compare it with the pinned digests
 	@node/deploy/machine-image firmware
 
-floods: need-go ## a node with 2 GiB lives through large writes, full heaps and unread answers, also with the engine and the budget of an enclave: FLOOD=10m for the long form
+floods: need-go ## a node with 2 GiB lives through large writes, full heaps, unread answers and a member's ballots, also with the engine and the budget of an enclave: FLOOD=10m for the long form
 	$(GOTEST) ./tests/e2e/floods -flood $(FLOOD) -count=1 -v -timeout 2h
 	TEST_ENGINE=masked $(GOTEST) ./tests/e2e/floods -run Floods -enclave small -flood $(FLOOD) -count=1 -v -timeout 2h
 

@@ -139,12 +139,9 @@ func (a *Apps) callOnLease(c *callState, e Endpoint, m ModuleSource,
 		}}
 	case errors.Is(err, runtime.ErrCrashed):
 		c.writeLog(slog.LevelError, "js", err.Error())
-		return &Response{Error: &Failure{HTTPMessage: messageCrashed}}, false, nil
+		return &Response{Error: &Failure{HTTPMessage: messageCrashed, DropWrites: true}}, false, nil
 	case err != nil:
 		return nil, false, err
-	}
-	if c.hostError != "" { // CCF keeps no write after such an error
-		c.applyWrites = nil
 	}
 	out.ApplyWrites, out.Claims = c.applyWrites, c.claims
 	if out.Error != nil && out.Error.Details != nil && o.LogDetails {
@@ -224,7 +221,7 @@ func (it *interpreter) loadEndpoint(c *callState, e Endpoint, m ModuleSource, o 
 		case it.iso.Canceled(): // what ran of the top level is of no use to anybody
 			return c.ctx.Err()
 		case c.hostError != "":
-			out.Error = &Failure{HTTPMessage: c.hostError}
+			out.Error = &Failure{HTTPMessage: c.hostError, DropWrites: true}
 			return nil
 		case it.iso.TimedOut():
 			out.Error = &Failure{HTTPMessage: messageTimedOut, TimedOut: true}
@@ -439,7 +436,7 @@ func (it *interpreter) finalizeResponse(o Options, out *Response) {
 	f := out.Error
 	switch {
 	case it.call.hostError != "":
-		out.Error = &Failure{HTTPMessage: it.call.hostError}
+		out.Error = &Failure{HTTPMessage: it.call.hostError, DropWrites: true}
 	case f == nil && it.iso.TimedOut(): // a stopped async function also returns a promise
 		out.Error = &Failure{HTTPMessage: messageTimedOut, TimedOut: true}
 	case f == nil:

@@ -68,7 +68,7 @@ func TestPlantedPanicsKeepNothing(t *testing.T) {
 			DefaultOptions(), &Request{Query: query},
 			&Host{Tx: EmptyTx(t)}))(t)
 	}
-	fixture.Equal(t, *call("forge").Error, Failure{HTTPMessage: messageCrashed})
+	fixture.Equal(t, *call("forge").Error, Failure{HTTPMessage: messageCrashed, DropWrites: true})
 	fixture.Equal(t, string(call("").Body), "1")
 }
 

@@ -3,8 +3,8 @@ package api
 import "concordat/js-apps/runtime"
 
 // A script makes the host hold memory outside its heap: what its transaction grows by, the lists
-// of its visits, and the names of its tables. An application's Meter counts that. A script that one
-// member can run, such as a ballot, has no Meter, and may hold as much again as its heap.
+// of its visits, and the names of its tables. The Meter counts that. A script that one member can
+// run, such as a ballot, may also hold no more than as much again as its heap.
 
 // hostMemory is what the host holds for one call.
 type hostMemory struct {

@@ -312,7 +312,7 @@ func (a *responseBuilder) setBody(result runtime.Value) bool {
 		if !ok {
 			return a.failBodyConversion("string")
 		}
-		if !i.ChargeHost(int64(len(text))) {
+		if !i.ChargeHost(2 * int64(len(text))) { // the text and the body
 			return false
 		}
 		a.out.Body, contentType = []byte(text), typeText

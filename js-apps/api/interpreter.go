@@ -227,8 +227,8 @@ type Response struct {
 	// Error is set when the response must be an error.
 	Error *Failure
 	// ApplyWrites is the handler's choice through ccf.rpc.setApplyWrites; nil means the usual rule
-	// (writes are kept for a 2xx status only). It also applies to a Failure, except for a host error
-	// or a crash of the engine.
+	// (writes are kept for a 2xx status only). It also applies to a Failure, unless its DropWrites
+	// is set.
 	ApplyWrites *bool
 	// Claims is the digest given to ccf.rpc.setClaimsDigest.
 	Claims *ledger.Digest
@@ -247,6 +247,8 @@ type Failure struct {
 	Constructor string `json:"-"`
 	// TimedOut means that the time limit ended the call.
 	TimedOut bool
+	// DropWrites overrides ApplyWrites: no write of the call may be kept.
+	DropWrites bool
 }
 
 // Details describes an exception. Trace is nil for values that are not an Error.

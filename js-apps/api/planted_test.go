@@ -61,7 +61,7 @@ func TestPlantedNumberReachesNoFunctionOfApply(t *testing.T) {
 	fixture.Fails(t, run("ccf.gov.validateConstitution(`"+call+"`)", GovRW), refusal)
 	for _, access := range []Access{AppRO, AppRW} {
 		out := callBody(t, call, &Host{Tx: tx, Access: access})
-		fixture.Equal(t, *out.Error, Failure{HTTPMessage: messageCrashed})
+		fixture.Equal(t, *out.Error, Failure{HTTPMessage: messageCrashed, DropWrites: true})
 	}
 	fixture.Equal(t, tx.Map(tableBytecodeVersion).Size(), 0, "rows before apply")
 	fixture.Check(t, run(call, GovRW))
@@ -144,7 +144,7 @@ func TestPlantedPanicOfAHostFunctionLeavesNothing(t *testing.T) {
 			return fixture.Must(apps.Call(t.Context(), Endpoint{Module: "/m.js", Function: "f", ReuseKey: key},
 				app, DefaultOptions(), &Request{Query: query}, &Host{Tx: newTx()}))(t)
 		}
-		fixture.Equal(t, *call("damage").Error, Failure{HTTPMessage: messageCrashed})
+		fixture.Equal(t, *call("damage").Error, Failure{HTTPMessage: messageCrashed, DropWrites: true})
 		fixture.Equal(t, apps.Idle(), 0, "idle interpreters")
 		fixture.Equal(t, string(call("").Body), "1")
 	}

@@ -375,6 +375,9 @@ func (n *probeNode) execute(c probeCall, e probeEndpoint, req *api.Request) stri
 	if out.ApplyWrites != nil {
 		keep = *out.ApplyWrites
 	}
+	if out.Error != nil && out.Error.DropWrites {
+		keep = false
+	}
 	if keep && tx.Wrote() {
 		n.ids[strings.Split(c.ID, "/")[1]] = n.commit(tx)
 	}

@@ -199,7 +199,7 @@ func (s *Scripts) Run(ctx context.Context, sc Script, args []any, h *Host,
 	it.call = &callState{
 		ctx: ctx, host: h, gov: true, noTables: s.noTables, memory: newScriptMemory(h, l),
 	}
-	err = r.loadAndCall(l, used)
+	err = r.runMetered(l, used)
 	if err == nil && sc.ArgsDigest != nil && !it.impure && !it.iso.TimedOut() &&
 		!used.Aborted && !used.OutOfHeap {
 		s.cacheResult(key, cachedResult{r.result, used.Steps, used.Duration})
@@ -214,7 +214,7 @@ func (s *Scripts) Run(ctx context.Context, sc Script, args []any, h *Host,
 		return Value{}, &ScriptError{Reason: err.Error(), TimedOut: true}
 	case isMemoryLimit(err):
 		return Value{}, &ScriptError{Reason: limitReason(err)}
-	case errors.Is(err, runtime.ErrCrashed):
+	case errors.Is(err, runtime.ErrCrashed), errors.Is(err, runtime.ErrOverBudget):
 		return Value{}, &ScriptError{Reason: err.Error(), Host: true}
 	}
 	return r.result, err
@@ -302,6 +302,21 @@ type scriptRun struct {
 	args   []any
 	module runtime.Value
 	result Value
+}
+
+// runMetered is loadAndCall within the memory that the host grants.
+func (r *scriptRun) runMetered(l Limits, used *Usage) (err error) {
+	i := r.it.iso
+	defer i.SetMeter(nil)
+	if i.SetMeter(r.it.call.host.Meter) {
+		err = r.loadAndCall(l, used)
+	}
+	if i.OverBudget() {
+		used.Aborted = true      // a replay would go on
+		r.it.hasBaseline = false // it may be that of a script that has not loaded
+		return runtime.ErrOverBudget
+	}
+	return err
 }
 
 // loadAndCall loads the script if that is needed, and calls it.

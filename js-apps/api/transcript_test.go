@@ -158,7 +158,10 @@ func (n *transcriptState) call(d *datadriven.TestData) {
 
 // appliesWrites is the rule for writes (docs/spec/javascript.md, The answer).
 func appliesWrites(r *api.Response) bool {
-	if r.ApplyWrites != nil {
+	switch {
+	case r.Error != nil && r.Error.DropWrites:
+		return false
+	case r.ApplyWrites != nil:
 		return *r.ApplyWrites
 	}
 	return r.Error == nil && r.Status >= 200 && r.Status < 300

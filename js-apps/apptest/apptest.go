@@ -231,7 +231,10 @@ func (a *App) searchParams(query string) (list []api.Param) {
 
 // appliesWrites reports whether writes are applied: for a 2xx, or as the handler chose.
 func appliesWrites(r *api.Response) bool {
-	if r.ApplyWrites != nil {
+	switch {
+	case r.Error != nil && r.Error.DropWrites:
+		return false
+	case r.ApplyWrites != nil:
 		return *r.ApplyWrites
 	}
 	return r.Error == nil && r.Status >= 200 && r.Status <= 299

@@ -69,16 +69,19 @@ func (i *Isolate) Buffer(v Value) (data []byte, ok bool) {
 		}
 		return nil, false
 	}
-	i.copiedBytes += uint64(size)
+	if !i.mayCopy(size) {
+		return nil, false
+	}
 	return i.region.View(p, size), true
 }
 
 // Bytes returns the memory of an ArrayBuffer, or the part that a typed array or DataView shows now.
 // It is empty if the buffer is detached or has become too short for the view, and a view like that
-// of Buffer. For other values ok is false.
+// of Buffer. For other values, and if the Meter has no room for a copy, ok is false.
 func (i *Isolate) Bytes(v Value) (data []byte, ok bool) {
-	data, ok = i.bytesOf(v)
-	i.copiedBytes += uint64(len(data))
+	if data, ok = i.bytesOf(v); !i.mayCopy(len(data)) {
+		return nil, false
+	}
 	return data, ok
 }
 

@@ -233,9 +233,11 @@ func (i *Isolate) ResetAll() {
 	i.region.WipeUnused()
 }
 
-// HeapBytes returns the size of the heap, as the limit counts it.
+// HeapBytes returns the size of the heap, as the limit counts it. A damaged engine can forge that
+// count, so it is bounded by the arena, with the overhead of the smallest blocks.
 func (i *Isolate) HeapBytes() uint64 {
-	return ptrAt[lib.TJSRuntime](i, i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_size
+	counted := ptrAt[lib.TJSRuntime](i, i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_size
+	return min(counted, uint64(i.arena.mapped+i.arena.mapped/2))
 }
 
 // Run calls f under limits. They cover everything that f does with the isolate. f may be left by a

@@ -63,8 +63,9 @@ func (i *Isolate) mayMap(bytes int) bool {
 // regionSlack is what a region may need beside its arena, for the stack and for texts.
 const regionSlack = 32 << 20
 
-// mayMove reports whether the region may move to one of so many bytes. Meanwhile both count. Even
-// without a meter, gaps between its blocks cannot make it larger than the arena's bound requires.
+// mayMove reports whether the region may move to one of so many bytes. The old one is freed at
+// once, unless it is viewed. Even without a meter, gaps between its blocks cannot make it larger
+// than the arena's bound requires.
 func (i *Isolate) mayMove(bytes int) bool {
 	needed := i.arena.maxMapped + regionSlack
 	if i.metering.meter == nil { // nothing else would keep each Run from adding as much again
@@ -74,7 +75,7 @@ func (i *Isolate) mayMove(bytes int) bool {
 		i.run.usage.Aborted = true // the other forms would go on
 		return false
 	}
-	return i.requestMemory(bytes)
+	return i.requestMemory(bytes - i.region.FreedByMove())
 }
 
 // ChargeHost counts more memory that host functions hold for the call, outside the heap. After
@@ -118,6 +119,12 @@ func (i *Isolate) meterStack(frames int) bool {
 
 // maxUncheckedCopies keeps mayHoldCopies off the path of ordinary calls.
 const maxUncheckedCopies = 1 << 20
+
+// mayCopy counts bytes before the host reads them out of the region.
+func (i *Isolate) mayCopy(bytes int) bool {
+	i.copiedBytes += uint64(bytes)
+	return i.copiedBytes <= maxUncheckedCopies || i.requestMemory(int(i.copiedBytes))
+}
 
 // mayHoldCopies is for a host function that begins while others are in progress, as from a getter
 // of their arguments. Those hold their copies meanwhile, which may be as large as the heap in all.

@@ -369,3 +369,16 @@ func TestPlantedPanicsOfHostFunctionsEndTheIsolate(t *testing.T) {
 		fixture.Equal(t, v.arena.mu.TryLock(), true, name, "leaves a lock")
 	}
 }
+
+func TestAForgedCountOfTheHeapRaisesNoLimit(t *testing.T) {
+	v := newVictim(t)
+	var before, after uint64
+	v.State = HostFunc(func(i *Isolate, _ Value, _ []Value) Value {
+		before = i.heapLimit
+		i.ExtendLimits(time.Minute)
+		after = i.heapLimit
+		return Undefined
+	})
+	v.run(`write(%d, 2 ** 40); host()`, v.allocatorField("Fmalloc_size"))
+	fixture.Equal(t, after, before+extendHeap)
+}

@@ -2,6 +2,7 @@ package runtime
 
 import (
 	"encoding/binary"
+	"slices"
 	"unicode/utf8"
 
 	lib "modernc.org/libquickjs"
@@ -86,32 +87,67 @@ func (i *Isolate) StringFromBytes(text []byte) Value {
 // conversion threw and the exception is pending.
 func (i *Isolate) Text(v Value) (text string, ok bool) {
 	b, ok := i.AppendText(nil, v)
+	if len(b) > maxUncheckedCopies && !i.requestMemory(int(i.copiedBytes)+len(b)) {
+		i.ThrowOutOfMemory() // the string would be a second copy
+		return "", false
+	}
 	return string(b), ok
 }
 
 // AppendText appends Text(v) to dst.
 func (i *Isolate) AppendText(dst []byte, v Value) ([]byte, bool) {
-	out, ok := i.appendText(dst, v)
-	i.copiedBytes += uint64(len(out) - len(dst))
-	return out, ok
-}
-
-func (i *Isolate) appendText(dst []byte, v Value) ([]byte, bool) {
 	if v.tag() == lib.EJS_TAG_STRING {
-		return i.appendString(dst, v.ptr()), true
+		return i.appendFlatText(dst, v.ptr())
 	}
 	s := Value(lib.XJS_ToString(i.tls, i.ctx, lib.TJSValue(v)))
 	if s.IsException() {
 		return dst, false
 	}
-	if s.tag() == lib.EJS_TAG_STRING {
-		dst = i.appendString(dst, s.ptr())
-		i.Free(s)
-		return dst, true
-	}
 	defer i.Free(s)
-	ok := i.withUTF8(s, func(text []byte) { dst = append(dst, text...) })
-	return dst, ok
+	if s.tag() == lib.EJS_TAG_STRING {
+		return i.appendFlatText(dst, s.ptr())
+	}
+	fits := false
+	i.withUTF8(s, func(text []byte) {
+		if fits = i.mayCopy(len(text)); fits {
+			dst = append(dst, text...)
+		} else {
+			i.ThrowOutOfMemory()
+		}
+	})
+	return dst, fits
+}
+
+// appendFlatText counts a long text before it copies it, at its exact size.
+func (i *Isolate) appendFlatText(dst []byte, p uintptr) ([]byte, bool) {
+	size := int(*ptrAt[uint32](i, p) & stringLength)
+	if size >= scratchBytes {
+		size = i.encodedSize(p)
+	}
+	if !i.mayCopy(size) {
+		i.ThrowOutOfMemory()
+		return dst, false
+	}
+	out := i.appendString(slices.Grow(dst, size), p)
+	i.copiedBytes += uint64(max(len(out)-len(dst)-size, 0))
+	return out, true
+}
+
+// encodedSize returns the size of a flat string in UTF-8. A surrogate counts as if it stood alone.
+func (i *Isolate) encodedSize(p uintptr) int {
+	head := *ptrAt[uint32](i, p)
+	n := int(head & stringLength)
+	if head&stringWide == 0 {
+		return utf8Size(i.region.Bytes(p+stringData, n))
+	}
+	return utf8Size(sliceAt[uint16](i, p+stringData, n))
+}
+
+func utf8Size[T byte | uint16](units []T) (size int) {
+	for _, u := range units {
+		size += 1 + min(int(u)>>7, 1) + min(int(u)>>11, 1)
+	}
+	return size
 }
 
 // withUTF8 makes the engine join and encode a string, which it may still have in pieces, and calls

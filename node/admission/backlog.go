@@ -21,9 +21,6 @@ const (
 	// A caller who does not wait in the queue may have expressBytes beyond the limit, and all such
 	// callers together minBytes. So a small write does not wait for room behind a large one.
 	expressBytes = 16 << 10
-	// voteBytes is what a vote of any size takes of its caller's expressBytes. So a member has 32
-	// votes under way that go first, and cannot flood the service with more.
-	voteBytes = expressBytes / 32
 	// expressRequestsDivisor gives the part of maxRequests by which light callers may exceed it.
 	expressRequestsDivisor = 16
 	// maxNextTurns bounds the callers whose turns are remembered.
@@ -103,22 +100,23 @@ func (b *backlog) tryAddFor(caller budget.Caller, size int) (s share, ok bool) {
 		b.requests-b.maxRequests >= b.maxRequests/expressRequestsDivisor {
 		return s, ok
 	}
-	return b.addExpress(caller, size, size), true
+	return b.addExpress(caller, size), true
 }
 
-// tryAddVote admits a vote before all that wait, whatever the backlog.
+// tryAddVote admits a vote before all that wait, whatever the backlog. A member has one of any size
+// under way, or expressBytes in all.
 func (b *backlog) tryAddVote(caller budget.Caller, size int) (s share, ok bool) {
-	if b.express[caller]+voteBytes > expressBytes {
+	if held := b.express[caller]; held > 0 && held+size > expressBytes {
 		return s, false
 	}
-	return b.addExpress(caller, size, voteBytes), true
+	return b.addExpress(caller, size), true
 }
 
-func (b *backlog) addExpress(caller budget.Caller, size, express int) share {
-	b.express[caller] += express
-	b.expressTotal += express
+func (b *backlog) addExpress(caller budget.Caller, size int) share {
+	b.express[caller] += size
+	b.expressTotal += size
 	b.add(size)
-	return share{size: size, express: express, caller: caller}
+	return share{size: size, express: size, caller: caller}
 }
 
 // remove takes a request's bytes out. The caller then calls admitWaiters.

@@ -182,8 +182,8 @@ func TestWhatGoesFirstIsBounded(t *testing.T) {
 		16, "small writes of one caller")
 	fixture.Equal(t, count(func(n budget.Caller) (Permit, bool) { return g.TryAdmitFor(n, 1024) }),
 		128-16, "small writes of many callers")
-	vote := func(budget.Caller) (Permit, bool) { return g.TryAdmitVote(6000, 1<<20) }
-	fixture.Equal(t, count(vote), 32, "votes of one member")
+	vote := func(budget.Caller) (Permit, bool) { return g.TryAdmitVote(6000, 1024) }
+	fixture.Equal(t, count(vote), 16, "votes of one member")
 	_, ok := g.TryAdmitVote(6001, 1<<20)
 	fixture.Equal(t, ok, true, "the vote of another member")
 }

@@ -77,9 +77,14 @@ func (s Script) Run(ctx context.Context, args ...any) (ScriptResult, error) {
 	return s.runIn(ctx, runner.scripts, s.export(), args)
 }
 
+// loading bounds the memory that members can take with the scripts in their proposals.
+var loading sync.Mutex
+
 // load runs the module's top level and finds the function, as Run does. It has an interpreter of
 // its own, so that a vote does not wait behind the runs of the script that it replaces.
 func (s Script) load() error {
+	loading.Lock()
+	defer loading.Unlock()
 	scripts := api.NewBareScripts()
 	defer scripts.Close()
 	export := s.export()

@@ -13,6 +13,8 @@ type Budget struct {
 
 	Scripts, Responses, GovernanceResponses *Account
 	Uncommitted, Unflushed                  *Account
+	// Scripts of governance each take SmallScript of the first. One at a time takes the second.
+	SmallGovernance, LargeGovernance *Account
 
 	state atomic.Pointer[kv.Store]
 }
@@ -22,6 +24,8 @@ func New(p Plan) *Budget {
 	b := &Budget{
 		Plan: p, Scripts: NewAccount(p.Scripts), Responses: NewAccount(p.Responses),
 		GovernanceResponses: NewAccount(p.GovernanceResponses),
+		SmallGovernance:     NewAccount(max(p.Total/24, 4*SmallScript)),
+		LargeGovernance:     NewAccount(p.MaxScript()),
 	}
 	b.Uncommitted = NewBacklog(p.Uncommitted,
 		func() int64 { return b.stateBacklog().UncommittedBytes },
@@ -66,7 +70,9 @@ func (b *Budget) HasRoomForVotes() bool {
 func (b *Budget) Usage() map[string]Usage {
 	return map[string]Usage{
 		"scripts": b.Scripts.Usage(), "answers": b.Responses.Usage(),
-		"governance_answers": b.GovernanceResponses.Usage(),
-		"uncommitted":        b.Uncommitted.Usage(), "unflushed": b.Unflushed.Usage(),
+		"governance_answers":      b.GovernanceResponses.Usage(),
+		"governance_scripts":      b.SmallGovernance.Usage(),
+		"large_governance_script": b.LargeGovernance.Usage(),
+		"uncommitted":             b.Uncommitted.Usage(), "unflushed": b.Unflushed.Usage(),
 	}
 }

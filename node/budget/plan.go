@@ -60,8 +60,17 @@ func NewPlan(hard, soft int64) Plan {
 	}
 }
 
-// MaxScript returns the most that one script may take.
-func (p Plan) MaxScript() int64 { return p.Scripts + p.IdleScripts }
+const (
+	// DefaultScript is enough for a script with the default heap in any form of the engine: a
+	// masked region of 256 MiB, and copies of its heap. It is MaxScript in the smallest enclave.
+	DefaultScript = 384 << 20
+	// SmallScript is what a script of governance may take beside others.
+	SmallScript = 16 << 20
+)
 
-// GoHeap returns the limit for Go's collector, which does not see the memory of scripts.
-func (p Plan) GoHeap() int64 { return p.Total - p.MaxScript() }
+// MaxScript returns the most that one script may take, with the host's copies.
+func (p Plan) MaxScript() int64 { return 2 * p.Scripts }
+
+// GoHeap returns the limit for Go's collector, which does not see the memory of scripts. Those of
+// governance may take as much as the application's.
+func (p Plan) GoHeap() int64 { return p.Total - 2*p.Scripts - p.IdleScripts }

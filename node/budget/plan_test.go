@@ -14,15 +14,16 @@ func TestAHardLimitAndAnEnclaveOfTheSameSizeHaveTheSameShares(t *testing.T) {
 	hard, enclave := NewPlan(2<<30, math.MaxInt64), NewPlan(math.MaxInt64, 1536<<20)
 	enclave.Limit = hard.Limit
 	fixture.Equal(t, enclave, hard)
-	// twice the default heap limit and the arena's slack
-	fixture.Equal(t, hard.MaxScript() >= 208<<20, true, "a script of the default size fits")
+	fixture.Equal(t, hard.MaxScript(), DefaultScript, "a script of the default size fits")
 }
 
 func TestAllSharesTogetherFit(t *testing.T) {
 	for limit := int64(512 << 20); limit <= 1<<40; limit *= 2 {
 		p := NewPlan(limit, math.MaxInt64)
-		sum := p.MaxScript() + p.Requests + p.Responses + p.GovernanceResponses + p.Unflushed +
-			p.StateCache + p.HistoryCache + p.BlockCache + 4*p.MemTable + p.Total/4 // models
+		sum := p.Scripts + p.IdleScripts + p.Requests + p.Responses + p.GovernanceResponses +
+			p.Unflushed + p.StateCache + p.HistoryCache + p.BlockCache + 4*p.MemTable +
+			p.Total/4 // models
+			// The last eighth is for the scripts of governance.
 		if sum > p.Total/8*7 || sum+snapshot.MaxBuilderMemory > p.Total {
 			t.Errorf("with %d MiB the shares are %d of %d", limit>>20, sum>>20, p.Total>>20)
 		}

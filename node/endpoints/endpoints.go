@@ -317,6 +317,7 @@ func (s *Set) buildActors(c *Config, application frontend.Actor) []frontend.Acto
 	})
 	members.SetSignedRoots(cfg.Historical.SignedRoot)
 	members.SetApprovalStatus(c.Approvals)
+	members.SetBudget(c.Frontend.Budget)
 	members.SetReadiness(c.Readiness)
 	members.SetStoredLedger(cfg.Historical)
 	members.SetRefreshStatus(s.TokenKeys.Status)

@@ -200,8 +200,24 @@ func sizeFor(top uintptr) uintptr {
 	return max(minBytes, uintptr(1)<<bits.Len(uint(top+Guard-1)))
 }
 
+// largeMove lets one large region of the process exist twice at a time. No script is charged for
+// that.
+var largeMove sync.Mutex
+
+// FreedByMove returns the bytes that a script need not count beside its next region.
+func (r *Region) FreedByMove() int {
+	if r.isViewed || r.extent < maxKeptBytes {
+		return 0
+	}
+	return int(r.extent)
+}
+
 // moveTo copies a masked region to new memory. The old one is freed at once, unless it is viewed.
 func (r *Region) moveTo(size uintptr) bool {
+	if size > maxKeptBytes {
+		largeMove.Lock()
+		defer largeMove.Unlock()
+	}
 	old, mapping := r.mapping, mapPages(int(size)+2*Guard, readWrite)
 	if mapping == nil {
 		return false

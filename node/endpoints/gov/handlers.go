@@ -11,6 +11,7 @@ import (
 	"concordat/governance/preview"
 	"concordat/ledger/cose"
 	"concordat/node/auth/jwks"
+	"concordat/node/budget"
 	"concordat/node/http/frontend"
 	"concordat/node/recovery/readiness"
 )
@@ -31,6 +32,7 @@ type Handlers struct {
 	readiness      *readiness.Monitor
 	storedLedger   StoredLedger
 	memberLimiter  memberLimiter
+	budget         *budget.Budget // nil for none
 	writeLock      FairLock
 	errorLog       errorLogLimiter
 	// overviewSlot has a slot for the one overview that is computed at a time.

@@ -69,7 +69,7 @@ func (h *Handlers) previewDraft(c *frontend.Context) error {
 	defer release()
 	tx := beginPreview(c)
 	defer tx.Release()
-	r, err := h.runPreview(c.Ctx, tx, preview.Subject{
+	r, err := h.runPreview(c.Ctx, tx, req.MemberID, preview.Subject{
 		Text: string(req.Payload), ProposerID: req.MemberID,
 	})
 	return respondWithPreview(c, r, err)
@@ -97,7 +97,7 @@ func (h *Handlers) previewStored(c *frontend.Context) error {
 		if release != nil {
 			s.computeResult(func() (*preview.Result, error) {
 				defer release()
-				return h.runPreview(c.Ctx, tx, subject)
+				return h.runPreview(c.Ctx, tx, member, subject)
 			})
 			return respondWithPreview(c, s.result, s.err)
 		}
@@ -133,14 +133,14 @@ func beginPreview(c *frontend.Context) *kv.Tx {
 	return c.SeparateTx()
 }
 
-func (h *Handlers) runPreview(ctx context.Context, tx *kv.Tx,
+func (h *Handlers) runPreview(ctx context.Context, tx *kv.Tx, member string,
 	s preview.Subject) (*preview.Result, error) {
 	nodes := preview.Nodes{Now: h.engine.Node.Now()}
 	if h.observeNodes != nil {
 		nodes = h.observeNodes()
 	}
 	engine := *h.engine
-	engine.Scripts = &ballotTimeLimiter{h.engine.Scripts, totalBallotTimeout}
+	engine.Scripts = &ballotTimeLimiter{h.scriptsOf(member, false), totalBallotTimeout}
 	return preview.Run(ctx, &engine, tx, s, nodes)
 }
 

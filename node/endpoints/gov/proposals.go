@@ -3,6 +3,7 @@ package gov
 import (
 	"bytes"
 	"context"
+	"errors"
 	"maps"
 	"net/http"
 	"slices"
@@ -55,8 +56,9 @@ func detachedContext(c *frontend.Context) context.Context { return context.Witho
 
 // retryState has what one request keeps while it runs again after conflicts.
 type retryState struct {
-	scripts *governance.ScriptCache
-	ticket  *LockTicket
+	scripts     *governance.ScriptCache
+	ticket      *LockTicket
+	beginsLarge bool // see meteredScripts
 }
 
 // Done is called when the request has any response.
@@ -69,7 +71,7 @@ func (k *retryState) Done() {
 func (h *Handlers) ensureRetryState(c *frontend.Context) *retryState {
 	k, again := c.Kept.(*retryState)
 	if !again {
-		k = &retryState{scripts: governance.NewScriptCache(h.engine.Scripts)}
+		k = &retryState{}
 		c.Kept = k
 	}
 	return k
@@ -79,7 +81,11 @@ func (h *Handlers) ensureRetryState(c *frontend.Context) *retryState {
 // the same input are not run again.
 func (h *Handlers) engineForRequest(c *frontend.Context) *governance.Engine {
 	e := *h.engine
-	e.Scripts = h.ensureRetryState(c).scripts
+	k := h.ensureRetryState(c)
+	if k.scripts == nil {
+		k.scripts = governance.NewScriptCache(h.scriptsOf(signedRequest(c).MemberID, k.beginsLarge))
+	}
+	e.Scripts = k.scripts
 	return &e
 }
 
@@ -102,6 +108,10 @@ func (h *Handlers) withWriteLock(handler handlerFunc) handlerFunc {
 			return refusal.ErrConflict
 		}
 		err := handler(c)
+		if errors.Is(err, errNoRoomToGrow) {
+			k.scripts, k.beginsLarge = nil, true
+			return refusal.ErrConflict
+		}
 		if !k.ticket.HoldsLock() {
 			h.writeLock.WaitForHolder()
 		}
@@ -109,8 +119,8 @@ func (h *Handlers) withWriteLock(handler handlerFunc) handlerFunc {
 	}
 }
 
-// maxRunningPerMember bounds the proposals and ballots of one member that run scripts at a time.
-// Each may fill its heap until its time is over, even if its client disconnects.
+// maxRunningPerMember bounds the proposals and ballots of one member that run scripts, or wait for
+// their turn. They go on even if their clients disconnect.
 const maxRunningPerMember = 8
 
 const codeTooManyRequests = "TooManyRequests"

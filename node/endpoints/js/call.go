@@ -103,6 +103,10 @@ func (a *App) applyRPCSettings(c *frontend.Context, r *api.Response) {
 	if r.Claims != nil {
 		c.SetClaims(*r.Claims)
 	}
+	if r.Error != nil && r.Error.DropWrites && !c.IsConfidential() {
+		c.SetApplyWrites(false)
+		return
+	}
 	if r.ApplyWrites != nil {
 		c.SetApplyWrites(*r.ApplyWrites)
 	}

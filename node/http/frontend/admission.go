@@ -30,7 +30,7 @@ const (
 )
 
 // NewWriteGate returns the gate for Config.Writes. It stays an eighth below Config.MaxUncommitted,
-// which refuses every caller alike, votes too. A very small limit is left to do that, as in CCF.
+// which refuses every user alike. A very small limit is left to do that, as in CCF.
 func NewWriteGate(maxUncommitted uint64) *admission.Gate {
 	const leastWrites = 1024
 	if maxUncommitted == 0 || maxUncommitted > math.MaxInt32 {
@@ -52,9 +52,9 @@ type admissionState struct {
 }
 
 // tryAdmitCaller gets a permit that the caller may have before those who wait: for a vote or
-// another small request of governance, and for the small request of a light caller.
+// another small request of a member, and for the small request of a light caller.
 func (c *Context) tryAdmitCaller(gate *admission.Gate, size int) (admission.Permit, bool) {
-	if c.Actor != appActor && len(c.Req.Body) <= maxVoteBytes {
+	if c.Actor != appActor && c.Caller != nil && len(c.Req.Body) <= maxVoteBytes {
 		return gate.TryAdmitVote(c.budgetCaller(), size)
 	}
 	return gate.TryAdmitFor(c.budgetCaller(), size)

@@ -56,12 +56,12 @@ func limitAsEnclave(t *testing.T, size string) {
 	}
 }
 
-func startService(t *testing.T, nodes int) *service.Service {
+func startService(t *testing.T, nodes, members int) *service.Service {
 	if *enclave != "" {
 		limitAsEnclave(t, *enclave)
 	}
 	return service.Start(t, service.Options{
-		Nodes: nodes, Users: 2, App: "tests/e2e/floods/testdata/app",
+		Nodes: nodes, Members: members, Users: 2, App: "tests/e2e/floods/testdata/app",
 		ChunkSize: "5MB", ElectionTimeout: 5 * time.Second,
 		// Three nodes and 500 clients share the processors.
 		Adjust: func(_ int, config map[string]any) {
@@ -75,7 +75,7 @@ func startService(t *testing.T, nodes int) *service.Service {
 
 // The floods follow each other on one node, so that each meets the heap that the others left.
 func TestNodeSurvivesFloods(t *testing.T) {
-	s := startService(t, 1)
+	s := startService(t, 1, 1)
 	n := s.Leader()
 	fixture.Equal(t, fetchMetric(s, n, "memory_budget_bytes"), float64(processLimit()/4*3))
 	for _, c := range []struct {
@@ -107,7 +107,7 @@ func TestNodeSurvivesFloods(t *testing.T) {
 
 // A backup runs the scripts, which keeps its writes in memory, and relays the large responses.
 func TestAllNodesSurviveFloodsAtABackup(t *testing.T) {
-	s := startService(t, 3)
+	s := startService(t, 3, 1)
 	runFlood(s, s.Backups()[0], min(*duration, time.Minute), // three ledgers must fit on the disk
 		largeWrites, fullHeaps, unreadResponses(http.MethodPost))
 	fixture.Equal(t, len(s.Backups()), 2, "backups that follow the primary")
