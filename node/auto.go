@@ -168,8 +168,11 @@ func (a *autoStarter) BeginTx() *kv.Tx {
 // HasPrimary implements boot.Node.
 func (a *autoStarter) HasPrimary() bool {
 	_, known := a.cluster.PrimaryID()
-	return known && !a.cluster.IsIsolated()
+	return known && !a.cluster.IsIsolated() && !a.cluster.LacksQuorum()
 }
+
+// IsStuck implements boot.Node.
+func (a *autoStarter) IsStuck() bool { return a.cluster.IsStuck() }
 
 // HasLeft implements boot.Node.
 func (a *autoStarter) HasLeft() bool { return a.cluster.HasLeft() }

@@ -25,7 +25,7 @@ func (n *Node) startBackgroundJobs() {
 	every := func(interval time.Duration, f func(context.Context)) {
 		n.goBackground(func(ctx context.Context) { retry.Every(ctx, interval, f) })
 	}
-	n.goBackground(n.restoreStandby)
+	n.goBackground(n.steerLead)
 	every(overlapPollInterval, func(context.Context) { n.certificates.serveAuthority() })
 	s := snapshots.Scheduler{
 		Ledger: r, Files: &snapshots.Files{Dir: n.opts.snapshotDirs()[0]},

@@ -89,18 +89,20 @@ func (n operatorView) SaveStandby(standby bool) error {
 	return nil
 }
 
-// restoreStandby puts the node on standby if its operator did so before the last stop. It waits for
-// the end of a recovery, which a change of the primary would only delay.
-func (n *Node) restoreStandby(ctx context.Context) {
+// steerLead gives consensus what the operator and the configuration say about the lead. It waits
+// for the end of a recovery, which a change of the primary would only delay.
+func (n *Node) steerLead(ctx context.Context) {
 	for !n.appOpen.Load() {
 		if retry.Sleep(ctx, openPollInterval) != nil {
 			return
 		}
 	}
+	n.currentReplica().SetLimits(n.opts.Config.ServiceLimits()) // before the host's disk is asked
 	path := n.opts.stateDir(standbyFile)
 	if _, err := os.Stat(path); err == nil {
 		n.currentReplica().SetStandby(true)
 		n.opts.Log.Info("this node is on standby: `concordat node standby --off` lets it lead again",
 			"file", path)
 	}
+	n.keepOpposing(ctx)
 }

@@ -177,7 +177,7 @@ func (n *Node) replicaConfig(c *config.Node, secrets *secret.Chain) consensus.Co
 		SigRate:         signatureRate(&c.LedgerSignatures),
 		SigBurst:        int(min(c.LedgerSignatures.Burst, maxSigTxCount)),
 		SnapshotTxCount: c.Snapshots.Count(), OnSnapshotDue: snapshotLedger{n}.onSnapshotDue,
-		MaxUncommittedTx: int(min(c.Consensus.MaxUncommitted, maxSigTxCount)),
+		MaxUncommittedTx: maxUncommitted(&c.Consensus),
 		Log:              n.opts.Log, OnFatal: n.reportFatal,
 		Transport: n.cluster, Verifier: &membership.Signatures{Service: n.serviceCert.Load()},
 		Nodes: cluster.Changes, CaughtUp: n.cluster.CanVote,
@@ -185,6 +185,16 @@ func (n *Node) replicaConfig(c *config.Node, secrets *secret.Chain) consensus.Co
 		FetchBytes: int(n.budget.Plan.CatchUp), Congested: n.isCongested, Ages: n.workAges,
 		Tick: tick, HeartbeatTick: heartbeat, ElectionTick: election,
 	}
+}
+
+// maxUncommitted leaves room for members and for the node itself, above the limit at which the
+// frontend refuses users.
+func maxUncommitted(c *config.Consensus) int {
+	const reserve = 2048
+	if c.MaxUncommitted == 0 {
+		return 0
+	}
+	return int(min(c.MaxUncommitted, maxSigTxCount)) + reserve
 }
 
 // signatureRate returns the rate that an operator set, 0 for none. A rate that is set also limits

@@ -103,8 +103,9 @@ type Node struct {
 	server    *server.Server
 	measured  endpoints.LedgerMetrics
 	// disks watches the free space of the disks, and says whose writes to refuse.
-	disks *capacity.Monitor
-	work  workMonitor
+	disks      *capacity.Monitor
+	work       workMonitor
+	opposition opposition
 	// recovery is this node's part in the recovery of a service.
 	recovery *recovery.Recovery
 	// secretSealer seals ledger secrets for this machine; nil if that is not configured.

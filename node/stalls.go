@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"path/filepath"
@@ -57,7 +58,12 @@ func (h *heldFlush) age(now time.Time, writersWait bool, flushed ledger.Seqno,
 // shedsUsers reports whether load balancers should send users to other nodes because of a stall.
 func (n *Node) shedsUsers() bool {
 	r := n.currentReplica()
-	return r != nil && shedsUsers(r.Health(), n.disks.Status().State)
+	if r == nil {
+		return false
+	}
+	disks := n.disks.Status()
+	waitsForSpace := *cmp.Or(disks.Service, &disks.State) >= capacity.Reserve // reads go on then
+	return shedsUsers(r.Health(), disks.State) || n.cluster.LacksQuorum() && !waitsForSpace
 }
 
 // shedsUsers makes one exception: if all disks are full, reads must go on.

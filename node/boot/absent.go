@@ -1,6 +1,6 @@
 // absent.go decides which seats count as absent although they answer. One that cannot be joined
 // must not be worse than one that is off. Absence only decides who tries: it lowers no quorum and
-// no floor, and hides no service.
+// no floor, and hides no service that has proven its descent.
 
 package boot
 
@@ -30,7 +30,8 @@ func (v *View) clockLead(s *Seen) time.Duration {
 
 // isClockObstacle reports whether a node has another clock, and this one cannot do without it.
 func (v *View) isClockObstacle(s *Seen) bool {
-	return v.hasOtherClock(s) && (v.isLiveService(s) || !v.isQuorumWithout(v.hasOtherClock))
+	return v.hasOtherClock(s) &&
+		(s.Verified && v.isLiveService(s) || !v.isQuorumWithout(v.hasOtherClock))
 }
 
 func (v *View) describeClock(s *Seen) string {

@@ -80,7 +80,8 @@ type Answer struct {
 	Service     string `json:"service,omitempty"`
 	ServiceCert string `json:"service_certificate,omitempty"`
 	Recoveries  uint64 `json:"recovery_count"`
-	HasPrimary  bool   `json:"has_primary"`
+	// HasPrimary: it knows a primary with a working quorum.
+	HasPrimary bool `json:"has_primary"`
 	// Retired: it has left the group of that service, and so knows nothing of its present.
 	Retired bool `json:"retired,omitempty"`
 	// HasQuorum: its successor has a quorum of seats.

@@ -29,6 +29,8 @@ type Node interface {
 	// BeginTx returns a transaction on its state, nil until it takes part in consensus.
 	BeginTx() *kv.Tx
 	HasPrimary() bool
+	// IsStuck returns Self.Stuck.
+	IsStuck() bool
 	// HasLeft reports whether it is retired, and its service needs its vote no more.
 	HasLeft() bool
 	// IsTrusted reports whether the service that it joins has given it the secrets.
@@ -165,6 +167,7 @@ const (
 func (b *Boot) Run(ctx context.Context) error {
 	if tx := b.cfg.Node.BeginTx(); tx != nil { // it has founded the service
 		tx.Release()
+		b.trust = trust{begin: b.cfg.Node.BeginTx, evidence: b.cfg.Verifier}
 	} else {
 		b.surveyDisk(ctx)
 		defer b.dropDisk()
@@ -191,7 +194,7 @@ func (b *Boot) Run(ctx context.Context) error {
 func (b *Boot) dropDisk() {
 	if b.disk != nil {
 		b.disk.close()
-		b.disk, b.trust = nil, trust{}
+		b.disk, b.trust.begin = nil, b.cfg.Node.BeginTx
 	}
 }
 
@@ -201,7 +204,7 @@ func (b *Boot) observe(ctx context.Context) *View {
 	v := &View{Self: *b.base.Load(), ElectionTimeout: b.cfg.ElectionTimeout}
 	self := &v.Self
 	self.Answer, self.Trusted = b.Answer(), b.cfg.Node.IsTrusted()
-	self.Fetched = b.cfg.Node.Fetched()
+	self.Fetched, self.Stuck = b.cfg.Node.Fetched(), b.cfg.Node.IsStuck()
 	if self.ServiceCert != "" {
 		b.cfg.Node.KeepCertificate(self.ServiceCert)
 	}
@@ -228,17 +231,19 @@ func (b *Boot) observe(ctx context.Context) *View {
 		// A retired node may run an earlier release, or have been cut off before it learnt of that.
 		r.Retired = r.Retired || slices.Contains(b.retired, r.Node)
 		if r.Node != self.Node {
-			v.Seen = append(v.Seen, b.verified(r))
+			v.Seen = append(v.Seen, b.verified(r, self))
 		}
 	}
 	return v
 }
 
-// verified adds to an answer whether a waiting node could join its service.
-func (b *Boot) verified(r *response) Seen {
-	if b.disk == nil || r.ServiceCert == "" {
+// verified adds to an answer whether it comes from a service of this ledger.
+func (b *Boot) verified(r *response, self *Self) Seen {
+	if r.ServiceCert == "" {
+		r.Doubt = errNoDescent.Error()
 		return r.Seen
 	}
+	b.trust.own, b.trust.previous = self.Service, self.Position.Service
 	b.trust.named = b.cfg.Node.NamedCertificates() // the operator may bring it at any time
 	if err := b.trust.verify(r); err != nil {
 		r.Doubt = err.Error()
@@ -301,7 +306,7 @@ func (b *Boot) Setback(cause error) (next Setback, ok bool) {
 		next.Refusal = decision.refusal
 	case base.Phase == Joining:
 		backoff := min(max(2*next.Refusal.Backoff, minBackoff), maxBackoff)
-		next.Refusal = Refusal{Service: base.Service, Reason: reason, Backoff: backoff}
+		next.Refusal = Refusal{base.Service, reason, backoff, base.Target}
 	case base.Phase == Successor:
 		next.Failure = reason
 	default:
@@ -316,7 +321,7 @@ func (b *Boot) surveyDisk(ctx context.Context) {
 	d := readDisk(ctx, &b.cfg.Folders, b.cfg.Log)
 	tx := d.state.Begin()
 	defer tx.Release()
-	b.disk, b.trust = d, trust{service: d.service, state: d.state, evidence: b.cfg.Verifier}
+	b.disk, b.trust = d, trust{service: d.service, begin: d.state.Begin, evidence: b.cfg.Verifier}
 	if row, ok, err := tables.Authority.Get(tx); ok && err == nil {
 		b.trust.authority, _ = keys.ParseCertPEM([]byte(row.Cert)) // nil if it is none
 	}

@@ -23,6 +23,8 @@ func (idleNode) Fetched() int    { return 0 }
 
 func (idleNode) OtherNodes() []string { return nil }
 
+func (idleNode) IsStuck() bool { return false }
+
 func (idleNode) IsTrusted() bool { return false }
 
 func newIdleBoot(t *testing.T, target string) *Boot {

@@ -8,6 +8,7 @@
 package boot
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -74,7 +75,10 @@ func (v *View) decideWaiting() Decision {
 	if v.Self.MayFound {
 		return decide(Found, "it has founding members, and knows no service")
 	}
-	if s := v.find(v.mayJoinService); s != nil {
+	isNext := func(s *Seen) bool {
+		return v.mayJoinService(s) && s.Address > v.Self.Refusal.Address
+	}
+	if s := cmp.Or(v.find(isNext), v.find(v.mayJoinService)); s != nil {
 		return v.join(s, "an open service")
 	}
 	if s := v.bestSuccessor(); s != nil {
@@ -83,8 +87,8 @@ func (v *View) decideWaiting() Decision {
 	if s := v.find(v.isClockObstacle); s != nil {
 		return decide(Wait, "%s", v.describeClock(s))
 	}
-	if s := v.find(v.isLiveService); s != nil {
-		return decide(Wait, "%s has a service that this node cannot verify: %s", s.Address, s.Doubt)
+	if s := v.find(v.isLiveService); s != nil && (s.Verified || v.Self.Position.IsZero()) {
+		return decide(Wait, "%s", v.describeWaitFor(s))
 	}
 	if len(v.Seen) == 1 && v.Seen[0].Retired && v.Self.Ledger.IsZero() {
 		return decide(Wait, "the node at %s is retired: name another as command.join.target_rpc_address", v.Seen[0].Address)
@@ -151,10 +155,10 @@ func outranks(a, b *Answer) bool {
 
 // reasonNotToBegin returns for whom a node with a position waits, "" if it begins a successor.
 func (v *View) reasonNotToBegin() string {
-	if s := v.find(v.hasLaterService); s != nil {
-		return fmt.Sprintf("it waits for %s, which has a later service than the ledger here", s.Address)
+	if s := v.findProven(v.hasLaterService); s != nil {
+		return v.describeWaitFor(s)
 	}
-	if s := v.find(v.hasStandingSuccessor); s != nil {
+	if s := v.findProven(v.hasStandingSuccessor); s != nil {
 		return v.describeWaitFor(s)
 	}
 	ahead := v.seatsAhead()
@@ -186,7 +190,8 @@ func (v *View) beginDelay() time.Duration {
 	return turns + seatDelay
 }
 
-// seatsAhead returns the nodes that may gather a quorum before this one tries.
+// seatsAhead returns the nodes that may gather a quorum, or prove their service, before this one
+// tries.
 func (v *View) seatsAhead() (ahead []*Seen) {
 	for i := range v.Seen {
 		if s := &v.Seen[i]; v.isAhead(s) && !v.isAbsent(s) {
@@ -198,12 +203,17 @@ func (v *View) seatsAhead() (ahead []*Seen) {
 
 func (v *View) isAhead(s *Seen) bool {
 	own := v.Self.Position
-	return v.isBetterCandidate(s) ||
+	return v.isBetterCandidate(s) || v.isLiveService(s) || v.hasLaterService(s) ||
+		v.hasStandingSuccessor(s) ||
 		s.isSuccessor() && s.Position.Service == own.Service && !own.After(s.Position)
 }
 
 func (v *View) describeWaitFor(s *Seen) string {
 	switch {
+	case v.isLiveService(s):
+		return fmt.Sprintf("%s has a service that this node cannot verify: %s", s.Address, s.Doubt)
+	case v.hasLaterService(s):
+		return fmt.Sprintf("it waits for %s, which has a later service than the ledger here", s.Address)
 	case !s.isSuccessor():
 		return fmt.Sprintf("it waits for %s, whose ledger is as good or better, to begin a successor with a quorum of seats", s.Address)
 	case v.Self.Position.After(s.Position):
@@ -288,10 +298,10 @@ func (v *View) reasonToStopJoining() string {
 	if len(v.Seen) == 0 || !mayHelpSuccessor && v.find(hasOtherService) == nil {
 		return ""
 	}
-	runs := v.find(v.isInOwnService) != nil
-	if !runs && v.answerAt(own.Target) != nil {
+	if v.find(v.isInOwnService) == nil && v.answerAt(own.Target) != nil {
 		return "the service that it joins has ended at " + own.Target
 	}
+	runs := v.find(v.provesOwnService) != nil
 	if v.Elapsed.NoPrimary >= v.lostDelay() && !(runs && own.Trusted) {
 		return "the service that it joins has no primary"
 	}

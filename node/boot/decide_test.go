@@ -83,7 +83,7 @@ func TestDecide(t *testing.T) {
 	approved := func(s *Self) { s.Approvals = 1 }
 	trusted := func(s *Self) { s.Trusted = true }
 	toA := func(s *Self) { s.Target = "a" }
-	refused := func(s *Self) { s.Refusal = Refusal{"old", "no", 2 * time.Second} }
+	refused := func(s *Self) { s.Refusal = Refusal{"old", "no", 2 * time.Second, "a"} }
 	open := serves("a", "old", 0)
 	survivor := with(open, headless).Answer
 	renewed := with(serves("c", "old", 0), func(s *Seen) { s.Node, s.HasPrimary = "C2", false })
@@ -104,7 +104,12 @@ func TestDecide(t *testing.T) {
 		{"no ledger, an open service", waiter(emptied), []Seen{open}, 0, Join, "a has"},
 		{"no ledger, a successor", waiter(emptied), []Seen{offers("a", "m", later)}, 99, Wait, "the obstacle"},
 		{"an open service", waiter(), []Seen{open, waits("c", here)}, 0, Join, "a has"},
-		{"an unverified one", waiter(), []Seen{with(serves("a", "new", 1), doubted), waits("c", here)}, 99, Wait, "the doubt"},
+		{"an unverified one", waiter(), []Seen{with(serves("a", "new", 1), doubted), waits("c", here)}, 19, Wait, "the doubt"},
+		{"it has had its turn", waiter(), []Seen{with(serves("a", "new", 1), doubted), waits("c", here)}, 20, Begin, ""},
+		{"a forged one of this ledger", waiter(), []Seen{with(open, doubted), waits("c", here)}, 20, Begin, ""},
+		{"a forged one with another clock", waiter(), []Seen{with(with(open, doubted), clock(7200)), waits("c", here)}, 20, Begin, ""},
+		{"a forged later ledger", waiter(), []Seen{waits("a", next), waits("c", here)}, 20, Begin, ""},
+		{"another node than the one that refused", waiter(refused), []Seen{open, serves("c", "old", 0)}, 2, Join, "c has"},
 		{"one with fewer recoveries", waiter(func(s *Self) { s.Ledger = next }), []Seen{open}, 99, Wait, "misses a, c"},
 		{"one without a primary", waiter(), []Seen{with(open, headless)}, 99, Wait, "misses a, c"},
 		{"one that refused", waiter(refused), []Seen{open}, 1, Wait, "failure: no"},
@@ -128,7 +133,7 @@ func TestDecide(t *testing.T) {
 		{"two seats have a turn each", waiter(), []Seen{waits("a", here), waits("c", later)}, 34, Wait, "for a"},
 		{"no quorum without the better ledger", waiter(), []Seen{waits("c", later)}, 999, Wait, "for c"},
 		{"a successor's turn is over", waiter(), []Seen{with(offers("a", "m", later), doubted), waits("c", here)}, 20, Begin, ""},
-		{"a quorum is never passed over", waiter(), []Seen{with(with(offers("a", "m", here), doubted), quorum), waits("c", here)}, 999, Wait, "the doubt"},
+		{"a forged quorum is passed over", waiter(), []Seen{with(with(offers("a", "m", here), doubted), quorum), waits("c", here)}, 20, Begin, ""},
 		{"no seat reaches it", waiter(), []Seen{with(waits("a", earlier), deaf), with(waits("c", here), deaf)}, 999, Wait, "network to b"},
 		{"one seat reaches it", waiter(func(s *Self) { s.Seats = append(s.Seats, Seat{"d", true, "D"}) }), []Seen{with(waits("a", earlier), deaf), with(waits("c", here), clock(0))}, 5, Begin, ""},
 		{"the only seat", waiter(func(s *Self) { s.Seats = s.Seats[1:2] }), nil, 0, Begin, ""},
@@ -137,7 +142,7 @@ func TestDecide(t *testing.T) {
 		{"a lower address, not sealed", waiter(func(s *Self) { s.Sealed = true }), []Seen{waits("a", here)}, 5, Begin, ""},
 		{"a later floor is no seat for it", waiter(), []Seen{with(waits("a", later), floorOnly)}, 99, Wait, "misses a, c"},
 		{"a seat that cannot begin", waiter(), []Seen{with(waits("a", here), floorOnly)}, 99, Begin, ""},
-		{"a floor in a later service", waiter(), []Seen{with(waits("a", next), floorOnly), waits("c", here)}, 99, Wait, "later service"},
+		{"a floor in a later service", waiter(), []Seen{with(waits("a", next), floorOnly), waits("c", here)}, 19, Wait, "later service"},
 		{"empty disks", waiter(), []Seen{waits("a", Position{}), waits("c", Position{})}, 99, Wait, "misses a, c"},
 		{"one node at two seats", waiter(func(s *Self) { s.Seats = append(s.Seats, Seat{"d", true, "D"}) }), []Seen{waits("c", here), with(waits("c", here), func(s *Seen) { s.Address = "d" })}, 99, Wait, "misses a, d"},
 		{"most seats, but not most voting ones", waiter(func(s *Self) { s.Seats = append(s.Seats, Seat{"d", false, "D"}, Seat{"e", false, "E"}) }), []Seen{waits("d", earlier), waits("e", earlier)}, 99, Wait, "misses a, c"},
@@ -148,7 +153,7 @@ func TestDecide(t *testing.T) {
 		{"the best has another clock", waiter(), []Seen{with(waits("a", later), clock(7200)), waits("c", here)}, 5, Begin, ""},
 		{"a successor has another clock", waiter(), []Seen{with(offers("a", "m", here), clock(-7200))}, 999, Wait, "clock"},
 		{"another clock hides no open service", waiter(), []Seen{with(open, clock(-7200)), waits("c", here)}, 999, Wait, "clock"},
-		{"nor a later one", waiter(), []Seen{with(waits("a", next), clock(7200)), waits("c", here)}, 999, Wait, "later service"},
+		{"nor a later one", waiter(), []Seen{with(with(serves("a", "new", 1), headless), clock(7200)), waits("c", here)}, 999, Wait, "later service"},
 
 		{"a successor gives it no seat, early", member(asking, toA), []Seen{offers("a", "m", here), waits("c", here)}, 14, Stay, ""},
 		{"a successor gives it no seat", member(asking, toA), []Seen{offers("a", "m", here), waits("c", here)}, 15, GiveUp, "gathers no quorum"},
@@ -195,7 +200,11 @@ func TestDecide(t *testing.T) {
 		{"an equal ledger waits", member(quorate, rule), []Seen{waits("a", here)}, 99, Stay, "followers"},
 		{"it has begun to open", member(quorate, rule, func(s *Self) { s.Phase = Unsealing }), []Seen{waits("a", later)}, 99, Stay, "shares"},
 		{"members are deciding", member(quorate), []Seen{waits("a", later)}, 99, Stay, "recover approve"},
-		{"a quorum sees a later service", member(quorate), []Seen{waits("a", next)}, 0, GiveUp, "later service"},
+		{"a quorum sees a later service", member(quorate), []Seen{serves("a", "new", 1)}, 0, GiveUp, "later service"},
+		{"a quorum hears of one", member(quorate, rule), []Seen{waits("a", next)}, 29, Stay, "followers"},
+		{"and followers do not approve it", member(quorate, rule), []Seen{waits("a", next)}, 30, GiveUp, "no seat or approval"},
+		{"a forged service ends no successor", member(lone), []Seen{with(open, doubted), waits("c", here)}, 99, Stay, ""},
+		{"a forged service keeps no joiner", member(joining, toA, trusted), []Seen{with(open, doubted)}, 99, GiveUp, "no primary"},
 		{"a quorum sees its own opening", member(quorate), []Seen{serves("a", "m", 1)}, 0, Stay, ""},
 
 		{"a survivor, early", member(survivor), []Seen{waits("a", here), waits("c", here)}, 0, Stay, "no primary"},

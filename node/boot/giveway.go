@@ -8,7 +8,7 @@ func (v *View) reasonToGiveWay() string {
 	if v.Self.Phase != Successor {
 		return ""
 	}
-	if s := v.find(v.hasLaterService); s != nil {
+	if s := v.findProven(v.hasLaterService); s != nil {
 		return s.Address + " has a later service than its successor continues"
 	}
 	if s := v.find(v.leavesNoQuorum); s != nil {
@@ -27,6 +27,8 @@ func (v *View) isBetterSeat(s *Seen) bool {
 	switch {
 	case own.Phase != Successor || s.Service == own.Service:
 		return false
+	case v.hasLaterService(s): // by its own word
+		return !v.isAbsent(s) && s.hears(own.Node)
 	case s.Position.Service != own.Position.Service || v.isAbsent(s) || !s.hears(own.Node):
 		return false
 	case s.Position != own.Position:
@@ -41,9 +43,9 @@ func (v *View) leavesNoQuorum(s *Seen) bool {
 	switch {
 	case own.HasQuorum || s.Service == own.Service:
 		return false
-	case s.isServing():
+	case s.Verified && s.isServing():
 		return s.Service == own.Position.Service
-	case v.hasStandingSuccessor(s):
+	case s.Verified && v.hasStandingSuccessor(s):
 		return !own.Position.After(s.Position)
 	}
 	return v.isBetterSeat(s) && !own.isBeginning() && !v.isQuorumWithout(v.isBetterSeat)

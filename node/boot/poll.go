@@ -65,10 +65,11 @@ func probeNetwork(ctx context.Context, address string) (*response, error) {
 		return nil, err
 	}
 	var network struct {
-		Status     tables.ServiceStatus `json:"service_status"`
-		Cert       string               `json:"service_certificate"`
-		Recoveries uint64               `json:"recovery_count"`
-		Primary    string               `json:"primary_id"`
+		Status      tables.ServiceStatus `json:"service_status"`
+		Cert        string               `json:"service_certificate"`
+		Recoveries  uint64               `json:"recovery_count"`
+		Primary     string               `json:"primary_id"`
+		LacksQuorum bool                 `json:"lacks_quorum"`
 	}
 	if err := json.Unmarshal(got.Body, &network); err != nil {
 		return nil, err
@@ -76,7 +77,8 @@ func probeNetwork(ctx context.Context, address string) (*response, error) {
 	r := &response{Seen{Address: address}, got.Chain}
 	r.Answer = Answer{Node: keys.CertKeyID(r.chain[0]), Phase: Joining}
 	if phase := statusPhases[network.Status]; phase == Open || phase == Founded {
-		r.Phase, r.Recoveries, r.HasPrimary = phase, network.Recoveries, network.Primary != ""
+		r.Phase, r.Recoveries = phase, network.Recoveries
+		r.HasPrimary = network.Primary != "" && !network.LacksQuorum
 		r.Service, r.ServiceCert = lineage.KeyOf(network.Cert), network.Cert
 	}
 	return r, nil

@@ -20,12 +20,19 @@ type trust struct {
 	// may be nil.
 	service, authority *x509.Certificate
 	named              []*x509.Certificate
-	// state has the code that the ledger here lists.
-	state    *kv.Store
+	// own is the key id of the service that the node joins or is part of, and previous that of the
+	// one which it continues. Each may be "".
+	own, previous string
+	// begin reads the code that the ledger here lists. It returns nil while the node joins.
+	begin    func() *kv.Tx
 	evidence attest.Verifier
 }
 
-var errNoChain = errors.New("put its certificate, or that of its authority, at command.service_certificate_file")
+// Neither error advises trusting the service: anybody may answer at an address.
+var (
+	errNoDescent = errors.New("it shows no descent from the service that this node knows")
+	errNoAnchor  = errors.New("this node knows no service: get the certificate of yours from its members, for command.service_certificate_file")
+)
 
 // verify verifies the service of an answer. Dates and names are for the request to join.
 func (t *trust) verify(r *response) error {
@@ -34,11 +41,17 @@ func (t *trust) verify(r *response) error {
 		r.chain[0].CheckSignatureFrom(service) != nil {
 		return errors.New("that interface shows no certificate of the service yet")
 	}
+	if r.Service == t.own {
+		return nil
+	}
+	if t.service == nil && t.authority == nil && len(t.named) == 0 {
+		return errNoAnchor
+	}
 	if r.isSuccessor() {
 		return t.verifyOffer(r)
 	}
 	if !t.knows(r.Service, r.chain[1:]) {
-		return errNoChain
+		return errNoDescent
 	}
 	return nil
 }
@@ -47,7 +60,7 @@ func (t *trust) verify(r *response) error {
 // some certificates.
 func (t *trust) knows(key string, endorsements []*x509.Certificate) bool {
 	hasKey := func(c *x509.Certificate) bool { return c != nil && keys.CertKeyID(c) == key }
-	if hasKey(t.service) || slices.ContainsFunc(t.named, hasKey) {
+	if key != "" && key == t.previous || hasKey(t.service) || slices.ContainsFunc(t.named, hasKey) {
 		return true
 	}
 	return slices.ContainsFunc(endorsements, func(e *x509.Certificate) bool {
@@ -70,14 +83,17 @@ func (t *trust) verifyOffer(r *response) error {
 	if err != nil {
 		return errors.New("the evidence of that node does not verify")
 	}
-	tx := t.state.Begin()
+	tx := t.begin()
+	if tx == nil {
+		return errors.New("this node has no list of code at the moment")
+	}
 	defer tx.Release()
 	if err := membership.CheckPolicy(tx, claims, r.chain[0].RawSubjectPublicKeyInfo); err != nil {
 		return fmt.Errorf("the ledger here does not accept that node (%w), so this one joins once the service is open", err)
 	}
 	endorsements, _ := keys.ParseCertsPEM([]byte(r.Offer.Endorsement)) // none after an error
 	if !t.knows(r.Position.Service, endorsements) {
-		return errors.New("put the certificate of the service that it continues at command.service_certificate_file")
+		return errNoDescent
 	}
 	return nil
 }

@@ -59,7 +59,7 @@ func TestWhatANodeJoinsIsVerified(t *testing.T) {
 	good, certified := evidence("listed", node.Key), pki.Parse(t, certify(service))
 	byService := pki.Parse(t, fixture.Must(keys.EndorseIdentity(rand.Reader, service.Cert,
 		old.Issuer))(t))
-	const file = "command.service_certificate_file"
+	const foreign = "shows no descent"
 	for name, c := range map[string]struct {
 		trust trust
 		r     *response
@@ -69,19 +69,19 @@ func TestWhatANodeJoinsIsVerified(t *testing.T) {
 		"the operator's service":        {trust{named: []*x509.Certificate{node.Cert, service.Cert}}, open(node.Cert), ""},
 		"the ledger's authority":        {trust{authority: authority.Cert}, open(node.Cert, certified), ""},
 		"the operator's authority":      {trust{named: []*x509.Certificate{node.Cert, authority.Cert}}, open(node.Cert, certified), ""},
-		"no endorsement":                {trust{service: old.Cert, authority: authority.Cert}, open(node.Cert), file},
-		"another service's endorsement": {trust{authority: authority.Cert}, open(node.Cert, pki.Parse(t, certify(old))), file},
-		"a service as authority":        {trust{named: []*x509.Certificate{old.Cert}}, open(node.Cert, byService), file},
+		"no endorsement":                {trust{service: old.Cert, authority: authority.Cert}, open(node.Cert), foreign},
+		"another service's endorsement": {trust{authority: authority.Cert}, open(node.Cert, pki.Parse(t, certify(old))), foreign},
+		"a service as authority":        {trust{named: []*x509.Certificate{old.Cert}}, open(node.Cert, byService), foreign},
 		"no TLS":                        {trust{service: service.Cert}, open(), "no certificate"},
 		"a stranger's node":             {trust{service: service.Cert}, open(stranger.Endorse(t, node.Key, valid).Cert), "no certificate"},
 		"a successor":                   {trust{service: old.Cert}, offer(old, good, nil), ""},
 		"of a certified service":        {trust{authority: authority.Cert}, offer(old, good, certify(old)), ""},
-		"of an unknown service":         {trust{service: old.Cert, authority: authority.Cert}, offer(stranger, good, certify(old)), file},
+		"of an unknown service":         {trust{service: old.Cert, authority: authority.Cert}, offer(stranger, good, certify(old)), foreign},
 		"without an offer":              {trust{service: old.Cert, named: []*x509.Certificate{node.Cert, service.Cert}}, offer(old, nil, nil), "does not vouch"},
 		"of other code":                 {trust{service: old.Cert}, offer(old, evidence("other", node.Key), nil), "host data"},
 		"with another key's evidence":   {trust{service: old.Cert}, offer(old, evidence("listed", pki.Key(t)), nil), "public key"},
 	} {
-		c.trust.state, c.trust.evidence = state, verifier
+		c.trust.begin, c.trust.evidence = state.Begin, verifier
 		fixture.FailsOrNoError(t, c.trust.verify(c.r), c.fails, name)
 	}
 }

@@ -39,6 +39,9 @@ type Self struct {
 	Trusted bool
 	// Fetched counts the pieces of the ledger and of snapshots that it got from that service.
 	Fetched int
+	// Stuck: its primary lacks a working quorum, and this node is among the causes. It would be of
+	// no use to a successor.
+	Stuck bool
 	// Removed: it saw that members removed it.
 	Removed bool
 	// HasRule: followers may approve a successor of its service.
@@ -58,14 +61,16 @@ func (s *Self) isBeginning() bool { return s.Phase == Successor && len(s.Seats) 
 type Refusal struct {
 	Service, Reason string
 	Backoff         time.Duration
+	// Address is where it asked. It asks at the next one then.
+	Address string
 }
 
 // Seen is the answer of another node.
 type Seen struct {
 	Address string
 	Answer
-	// Verified: a waiting node has verified the service of the answer. If it has not, Doubt says
-	// why, and what to do.
+	// Verified: the answer comes from a service of this ledger. If that is not proven, Doubt says
+	// why.
 	Verified bool
 	Doubt    string
 }
@@ -147,12 +152,19 @@ func (v *View) isBusy(s *Seen) bool {
 // others.
 func (v *View) hasPrimary() bool {
 	if v.Self.Phase != Joining {
-		return v.Self.HasPrimary
+		return v.Self.HasPrimary || v.Self.Stuck
 	}
-	return v.find(func(s *Seen) bool { return v.isInOwnService(s) && s.HasPrimary }) != nil
+	return v.find(func(s *Seen) bool { return v.provesOwnService(s) && s.HasPrimary }) != nil
 }
 
 func (v *View) isInOwnService(s *Seen) bool { return s.isRunning() && s.Service == v.Self.Service }
+
+func (v *View) provesOwnService(s *Seen) bool { return s.Verified && v.isInOwnService(s) }
+
+// findProven is find among the verified answers. Only those may keep a node waiting without end.
+func (v *View) findProven(fits func(*Seen) bool) *Seen {
+	return v.find(func(s *Seen) bool { return s.Verified && fits(s) })
+}
 
 // find returns the first answer that fits, nil if there is none.
 func (v *View) find(fits func(*Seen) bool) *Seen {

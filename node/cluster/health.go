@@ -14,6 +14,18 @@ func (c *Channels) IsStalled() bool {
 	return r != nil && r.Health().Own.Stall.Disables()
 }
 
+// LacksQuorum reports whether this node knows a primary under which nothing can commit. Readiness,
+// boots and followers take that for no primary.
+func (c *Channels) LacksQuorum() bool {
+	r := c.cfg.Ledger()
+	return r != nil && r.Health().LacksQuorum
+}
+
+// IsStuck reports whether this node is among the causes of that.
+func (c *Channels) IsStuck() bool {
+	return c.LacksQuorum() && c.cfg.Ledger().Health().Own.Stall.IsLocal()
+}
+
 func (c *Channels) noticeFor(to uint64) []byte {
 	if r := c.cfg.Ledger(); r != nil {
 		return r.NoticeFor(to).Marshal()

@@ -17,6 +17,7 @@ hidden byte forgetsRefusal;
 hidden byte staysForOneApproval;
 hidden byte yieldsOnlyToWaiting;
 hidden byte ignoresLaterService;
+hidden byte heedsUnproven;
 hidden byte staysWithoutPrimary;
 hidden byte joinsRetired;
 hidden byte followerKeysVote;

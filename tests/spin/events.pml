@@ -58,7 +58,7 @@ inline cutPower() {
   :: faults ->
     if
     DRAW(OFF) DRAW(WRONG_CLOCK) DRAW(UNJOINABLE) DRAW(NO_WAY_OUT) DRAW(NO_WAY_IN)
-    DRAW(OLD_DISK) DRAW(DEAD_FOLLOWER)
+    DRAW(OLD_DISK) DRAW(DEAD_FOLLOWER) DRAW(FOREIGN)
     fi;
     select (faultAt : 0 .. 2)
   :: true

@@ -16,6 +16,7 @@
 
 /* What a node sees in one poll, as sets of the other seats. */
 hidden byte answering, present, hearing, later, serving, standing, ahead, better, willing, offering;
+hidden byte unproven;  /* a waiting node has no certificate, and a stranger none that counts */
 byte silent;
 hidden int o, own, mine, theirs;
 
@@ -42,9 +43,13 @@ inline poll() {
           theirs == mine && !IN(own, quorate) && (IN(k, quorate) || k < own)) << o)
       :: else
       fi
+    :: SUFFERS(o, FOREIGN) ->
+      ADD(answering, BIT(o)); ADD(present, BIT(o)); ADD(hearing, BIT(o)); ADD(later, BIT(o))
     :: else
     fi
   }
+  unproven = (heedsUnproven -> 0 : later & (waiting | off));
+  REMOVE(later, unproven); ADD(ahead, unproven); ADD(better, unproven);
   ahead = ahead & present; willing = willing & present; offering = offering & present;
   better = better & present & hearing & (yieldsOnlyToWaiting && IN(own, quorate) -> waiting : 7)
 }
@@ -214,7 +219,7 @@ inline carryOut() {
 #define IS_READY(s) (IS_SUCCESSOR(s) && HAS_PRIMARY(s) && IN(s, quorate | seatless))
 #define CARRIES(yes) (2 * COUNT(yes) + halfOpens > COUNT(MEMBERS_OF(ledger[OWN])))
 #define LEADS ((nodes[OWN] & (BIT(n) - 1)) == 0)
-#define STARTS (IN(n, off) && !SUFFERS(n, OFF))
+#define STARTS (IN(n, off) && !SUFFERS(n, OFF | FOREIGN))
 #define OPENS (LEADS && IS_READY(OWN) && \
   (CARRIES(approvals[OWN]) || CARRIES(votes[OWN]) || unattended && certifiesUnattended))
 

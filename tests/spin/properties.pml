@@ -56,7 +56,8 @@ inline checkHelp(s) {
 }
 
 /* The service is back if all sound nodes are in it, and it commits. */
-#define SOUND (ALL_SEATS & ~apart & ~(fault & (OFF | WRONG_CLOCK | NO_CHANNEL) -> BIT(faultAt) : 0))
+#define SOUND \
+  (ALL_SEATS & ~apart & ~(fault & (OFF | FOREIGN | WRONG_CLOCK | NO_CHANNEL) -> BIT(faultAt) : 0))
 #define IS_BACK_AT(o) (COMMITS(part[o]) && HAS(nodes[part[o]], SOUND))
 #define IS_BACK SEATS_WITH(IS_BACK_AT)
 

@@ -43,8 +43,9 @@ hidden byte groups;     /* search quorums.pml instead */
 #define NO_WAY_IN     16  /* it asks, but no node reaches it */
 #define OLD_DISK      32
 #define DEAD_FOLLOWER 64
+#define FOREIGN       128 /* its node is off, and a stranger there claims a later service */
 #define NO_CHANNEL    (UNJOINABLE | NO_WAY_OUT | NO_WAY_IN)
-#define ANY_FAULT     127
+#define ANY_FAULT     255
 
 /* Sets of seats, members, services and entries are bits. */
 #define BIT(i)            (1 << (i))

@@ -77,6 +77,7 @@ var mutations = []mutation{
 	{"forgetsRefusal", anyFault, "twoOfThreeSuffice"},
 	{"yieldsOnlyToWaiting", race, "twoOfThreeSuffice"},
 	{"ignoresLaterService", twoFaults, "twoOfThreeSuffice"},
+	{"heedsUnproven", anyFault, "twoOfThreeSuffice"},
 	{"staysWithoutPrimary", singleStops, "twoOfThreeSuffice"},
 	{"joinsRetired", retiredNode, "twoOfThreeSuffice"},
 	{"heedsRetired", retiredNode, "twoOfThreeSuffice"},

@@ -60,7 +60,7 @@ var (
 	})
 	networkSchema = object(schemaMembers{
 		"current_service_create_txid": orNull(TxID), "current_view": orNull(count),
-		"primary_id": orNull(hash), "recovery_count": count,
+		"primary_id": orNull(hash), "recovery_count": count, "lacks_quorum?": flag,
 		"service_certificate": text, "service_data": AnyJSON, "service_status": text,
 		"ca_certificate?": text, "ca_endorsement?": text,
 		"announced_authority?": object(schemaMembers{
@@ -100,6 +100,7 @@ var (
 			"seqno": orNull(count), "status": oneOf("Pending", "Trusted", "Retired"),
 			"operator?": hash, "stopped?": flag, "unreachable?": flag, "waits_because?": text,
 			"probation?": flag, "stalled?": stallSchema, "standby?": flag,
+			"harmful_keys?": list(text), "opposed?": flag,
 		})),
 	})
 	sessionsSchema = object(schemaMembers{"active": count, "peak": count,
@@ -256,6 +257,8 @@ var docsByRoute = map[string]frontend.Doc{
 	"GET /health":            responseDoc(selfReportSchema),
 	"POST /health:probe":     responseDoc(probeSchema),
 	"POST /primary:handover": responseDoc(handOverSchema),
+	"PUT /opposed/{id}":      responseDoc(opposedSchema),
+	"DELETE /opposed/{id}":   responseDoc(opposedSchema),
 	"PUT /standby":           responseDoc(standbySchema),
 	"DELETE /standby":        responseDoc(standbySchema),
 

@@ -7,6 +7,7 @@ import (
 
 	"concordat/consensus/core"
 	"concordat/consensus/health"
+	"concordat/node/config"
 	"concordat/node/http/frontend"
 )
 
@@ -15,6 +16,8 @@ type Health struct {
 	health.Report
 	// CommitWait is how long writes wait for their commit. They are late beyond CommitTimeout.
 	CommitWait, CommitTimeout time.Duration
+	// LacksQuorum means that nothing can commit under the primary that the node knows.
+	LacksQuorum bool
 }
 
 // lateCommitTimeouts is for how many timeouts the wait of the newest commit counts. Without an end,
@@ -26,6 +29,7 @@ const lateCommitTimeouts = 3
 func NewHealth(h core.Health, signatureDelay time.Duration) Health {
 	out := Health{
 		Report: h.Own, CommitWait: h.CommitWait, CommitTimeout: h.Timeout + signatureDelay,
+		LacksQuorum: h.LacksQuorum,
 	}
 	if h.SinceLastCommit < lateCommitTimeouts*h.Timeout {
 		out.CommitWait = max(h.CommitWait, h.LastCommitWait)
@@ -49,13 +53,17 @@ func viewStall(s health.Stall) *stallView {
 
 // reportView is a health.Report as clients see it.
 type reportView struct {
-	Probation bool       `json:"probation,omitempty"`
-	Stalled   *stallView `json:"stalled,omitempty"`
-	Standby   bool       `json:"standby,omitempty"`
+	HarmfulKeys []string   `json:"harmful_keys,omitempty"`
+	Opposed     bool       `json:"opposed,omitempty"`
+	Probation   bool       `json:"probation,omitempty"`
+	Stalled     *stallView `json:"stalled,omitempty"`
+	Standby     bool       `json:"standby,omitempty"`
 }
 
 func viewReport(r health.Report) reportView {
-	return reportView{r.Probation, viewStall(r.Stall), r.Standby}
+	return reportView{
+		config.ServiceKeys(r.StrictLimits), r.Opposed, r.Probation, viewStall(r.Stall), r.Standby,
+	}
 }
 
 // selfReport is the response of /node/health.
@@ -69,7 +77,7 @@ var (
 	stallSchema      = object(schemaMembers{"age_ms": count, "disables": flag, "part": text})
 	selfReportSchema = object(schemaMembers{
 		"node_id": hash, "probation?": flag, "stalled?": stallSchema, "standby?": flag,
-		"unconfined_engine?": flag,
+		"unconfined_engine?": flag, "harmful_keys?": list(text), "opposed?": flag,
 	})
 )
 

@@ -3,6 +3,7 @@ package operator
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -33,6 +34,8 @@ func (p *fakeNode) Health() Health                 { return p.health }
 func (p *fakeNode) OperatorID() string             { return p.operator }
 func (p *fakeNode) HandOver(context.Context) error { return p.handOverErr }
 func (p *fakeNode) SetStandby(standby bool)        { p.standby.Store(standby) }
+func (p *fakeNode) SetOpposed(string, bool)        {}
+func (p *fakeNode) SaveOpposed() error             { return nil }
 
 func (p *fakeNode) SaveStandby(standby bool) error {
 	if p.frozen != nil {
@@ -126,6 +129,8 @@ func TestOnlyTheOperatorMovesTheLead(t *testing.T) {
 	expectAll := func(caller *machine, status int, text string) {
 		t.Helper()
 		for _, route := range [][2]string{
+			{"PUT", "/node/opposed/" + strings.Repeat("a", 64)},
+			{"DELETE", "/node/opposed/" + strings.Repeat("a", 64)},
 			{"POST", "/node/primary:handover"}, {"DELETE", "/node/standby"}, {"PUT", "/node/standby"},
 		} {
 			r := w.call(route[0], route[1], caller, nil)

@@ -1,10 +1,12 @@
-// lead.go lets a node's operator hand over its lead, and keep it from leading. That needs no vote,
-// because the operator could also stop the node.
+// lead.go lets a node's operator hand over its lead, and keep it or another node from leading. That
+// needs no vote, because the operator could also stop the node, or cut it off from the other.
 
 package operator
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"net/http"
 	"sync"
@@ -34,6 +36,8 @@ func (h *handlers) leadEndpoints() []frontend.Endpoint {
 		own(http.MethodPost, "/primary:handover", h.handOver),
 		own(http.MethodPut, "/standby", h.standbyHandler(true)),
 		own(http.MethodDelete, "/standby", h.standbyHandler(false)),
+		own(http.MethodPut, "/opposed/{id}", h.opposeHandler(true)),
+		own(http.MethodDelete, "/opposed/{id}", h.opposeHandler(false)),
 	}
 }
 
@@ -89,17 +93,17 @@ func (h *handlers) handOver(c *frontend.Context) error {
 	}{err == nil, h.Node.ID(), primary})
 }
 
-// standbyWriter saves the operator's requests in their order.
-type standbyWriter struct {
+// leadWriter saves the operator's requests in their order.
+type leadWriter struct {
 	mu         sync.Mutex
 	lastIsDone chan struct{} // nil before the first request
 }
 
 // set takes effect at once. Its result comes when the disk has responded.
-func (w *standbyWriter) set(n Node, standby bool) <-chan error {
+func (w *leadWriter) set(apply func(), save func() error) <-chan error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	n.SetStandby(standby)
+	apply()
 	earlier, done, saved := w.lastIsDone, make(chan struct{}), make(chan error, 1)
 	w.lastIsDone = done
 	go func() {
@@ -107,7 +111,7 @@ func (w *standbyWriter) set(n Node, standby bool) <-chan error {
 		if earlier != nil {
 			<-earlier
 		}
-		saved <- n.SaveStandby(standby)
+		saved <- save()
 	}()
 	return saved
 }
@@ -124,15 +128,43 @@ var standbySchema = object(schemaMembers{"node_id": hash, "not_saved?": text, "s
 
 func (h *handlers) standbyHandler(standby bool) func(*frontend.Context) error {
 	return func(c *frontend.Context) error {
-		result := standbyResult{NodeID: h.Node.ID(), Standby: standby}
-		select {
-		case err := <-h.standby.set(h.Node, standby):
-			if err != nil {
-				result.NotSaved = err.Error()
-			}
-		case <-time.After(saveTimeout):
-			result.NotSaved = "the disk of ledger.state_directory does not respond"
+		saved := h.lead.set(func() { h.Node.SetStandby(standby) },
+			func() error { return h.Node.SaveStandby(standby) })
+		return c.JSON(standbyResult{h.Node.ID(), awaitSave(saved), standby})
+	}
+}
+
+// awaitSave returns why a restart may undo a request, "" if it will not.
+func awaitSave(saved <-chan error) string {
+	select {
+	case err := <-saved:
+		if err != nil {
+			return err.Error()
 		}
-		return c.JSON(result)
+		return ""
+	case <-time.After(saveTimeout):
+		return "the disk of ledger.state_directory does not respond"
+	}
+}
+
+var opposedSchema = object(schemaMembers{
+	"id": hash, "node_id": hash, "not_saved?": text, "opposed": flag,
+})
+
+func (h *handlers) opposeHandler(opposed bool) func(*frontend.Context) error {
+	return func(c *frontend.Context) error {
+		digest, err := hex.DecodeString(c.Param("id"))
+		if err != nil || len(digest) != sha256.Size {
+			return frontend.Errorf(http.StatusBadRequest, frontend.CodeInvalidResourceName,
+				"Name an operator or a node by its id, which has 64 hexadecimal digits.")
+		}
+		id := hex.EncodeToString(digest)
+		saved := h.lead.set(func() { h.Node.SetOpposed(id, opposed) }, h.Node.SaveOpposed)
+		return c.JSON(struct {
+			ID       string `json:"id"`
+			NodeID   string `json:"node_id"`
+			NotSaved string `json:"not_saved,omitempty"`
+			Opposed  bool   `json:"opposed"`
+		}{id, h.Node.ID(), awaitSave(saved), opposed})
 	}
 }

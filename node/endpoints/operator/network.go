@@ -55,6 +55,7 @@ type nodeInfo struct {
 type networkInfo struct {
 	Created     *string              `json:"current_service_create_txid"`
 	View        *ledger.View         `json:"current_view"`
+	LacksQuorum bool                 `json:"lacks_quorum,omitempty"` // beyond CCF
 	Primary     *string              `json:"primary_id"`
 	Recovered   uint64               `json:"recovery_count"`
 	Certificate string               `json:"service_certificate"`
@@ -167,7 +168,7 @@ func (h *handlers) getNetwork(c *frontend.Context) error {
 			info.View = &view
 		}
 		if id, known := h.Node.PrimaryID(); known {
-			info.Primary = &id
+			info.Primary, info.LacksQuorum = &id, h.Node.Health().LacksQuorum
 		}
 	}
 	return c.JSON(info)

@@ -106,6 +106,10 @@ type Node interface {
 	SetStandby(bool)
 	// SaveStandby records that for the node's next start.
 	SaveStandby(bool) error
+	// SetOpposed says whether a node, or those of an operator, are opposed as the primary.
+	SetOpposed(id string, opposed bool)
+	// SaveOpposed records all such ids for the node's next start.
+	SaveOpposed() error
 }
 
 // Config has what the endpoints need.
@@ -138,9 +142,9 @@ type Config struct {
 
 type handlers struct {
 	Config
-	roster  *membership.Roster
-	probes  probes
-	standby standbyWriter
+	roster *membership.Roster
+	probes probes
+	lead   leadWriter
 }
 
 // Endpoints returns those below /node.

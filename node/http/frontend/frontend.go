@@ -25,7 +25,7 @@ type Actor struct {
 	Name string // "node", "gov" or "app"
 	// Open reports whether the frontend serves yet; nil means always.
 	Open func() bool
-	// Exempt actors ignore back-pressure (the node's own endpoints).
+	// Exempt actors also serve on a retired node (the node's own endpoints).
 	Exempt bool
 	// Endpoints are fixed at construction.
 	Endpoints []Endpoint

@@ -139,7 +139,7 @@ func (c *Context) checkAdmission(a *compiledActor) error {
 	if err := c.RefuseIfRetired(); err != nil && !a.Exempt {
 		return err
 	}
-	if l := c.Ledger(); l != nil && !a.Exempt && !c.polls &&
+	if l := c.Ledger(); l != nil && a.Name == appActor && !c.polls &&
 		c.Frontend.cfg.MaxUncommitted > 0 && l.CanReplicate() {
 		committed := l.Committed().Seqno // first: commit may overtake a Last read before it
 		if last := l.Last().Seqno; last > committed &&
@@ -510,7 +510,7 @@ func (c *Context) completeEntry() error {
 		return err
 	}
 	c.recordTime()
-	if c.Frontend.cfg.MaxTransaction == 0 {
+	if c.Frontend.cfg.MaxTransaction == 0 || c.Actor != appActor { // no host may refuse a vote
 		return nil
 	}
 	return c.checkTxSize(ledger.EntrySize(c.tx.WriteSet()))

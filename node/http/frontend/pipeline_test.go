@@ -158,9 +158,8 @@ func TestBackPressure(t *testing.T) {
 		}
 	}
 	const full = `503 retry-after=1 {"error":{"code":"TooManyPendingTransactions","message":"Too many transactions pending commit on the service."}}`
-	for _, target := range []string{"/app/get", "/gov/root"} {
-		fixture.Equal(t, w.send("GET", target, ""), full, target)
-	}
+	fixture.Equal(t, w.send("GET", "/app/get", ""), full)
+	fixture.Equal(t, w.call("GET", "/gov/root", "").Status, 200, "members")
 	fixture.Equal(t, w.call("GET", "/node/state", "").Status, 200, "exempt actor")
 	w.ledger.commitAll()
 	fixture.Equal(t, w.call("POST", "/app/put", "x").Status, 200, "after commit")

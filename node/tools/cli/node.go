@@ -39,7 +39,7 @@ func (a *app) nodeCmd() *cobra.Command {
 	c.Flags().BoolVar(&f.Check, "check", false,
 		"only check the configuration, not the files that it names")
 	c.AddCommand(operate.ReplaceCommand(a.App), operate.MoveCommand(a.App),
-		operate.HandOverCommand(a.App), operate.StandbyCommand(a.App))
+		operate.HandOverCommand(a.App), operate.StandbyCommand(a.App), operate.OpposeCommand(a.App))
 	return c
 }
 

@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -70,6 +71,10 @@ func (u nodeURL) probe(ctx context.Context) (*openService, error) {
 	defer cancel()
 	var network networkView
 	err = c.GetJSON(ctx, "/node/network", &network)
+	if network.LacksQuorum && network.Status == tables.ServiceOpen {
+		// Like a silent service it may go on later, so members are asked about it.
+		return nil, errors.New("its primary has no working quorum")
+	}
 	if err != nil || !network.hasPrimary() || keyID([]byte(network.Cert)) != keys.CertKeyID(cert) {
 		return nil, err
 	}
@@ -117,6 +122,7 @@ func (u nodeURL) fetchServiceCert(ctx context.Context) (*x509.Certificate, error
 type networkView struct {
 	Status      tables.ServiceStatus `json:"service_status"`
 	Primary     string               `json:"primary_id"`
+	LacksQuorum bool                 `json:"lacks_quorum"`
 	Cert        string               `json:"service_certificate"`
 	Authority   string               `json:"ca_certificate"`
 	Endorsement string               `json:"ca_endorsement"`
@@ -125,7 +131,9 @@ type networkView struct {
 	} `json:"announced_authority"`
 }
 
-func (n *networkView) hasPrimary() bool { return n.Status == tables.ServiceOpen && n.Primary != "" }
+func (n *networkView) hasPrimary() bool {
+	return n.Status == tables.ServiceOpen && n.Primary != "" && !n.LacksQuorum
+}
 
 // serviceSearch has what tells the services of a ledger from strangers, and where they may be.
 type serviceSearch struct {

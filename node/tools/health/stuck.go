@@ -18,6 +18,10 @@ type Report struct {
 	Stalled *Stall `json:"stalled,omitempty"`
 	// Standby is set while the node's operator keeps it from leading.
 	Standby bool `json:"standby,omitempty"`
+	// Opposed is set while the operators of a majority do.
+	Opposed bool `json:"opposed,omitempty"`
+	// HarmfulKeys are those of its configuration that keep it from leading.
+	HarmfulKeys []string `json:"harmful_keys,omitempty"`
 }
 
 // Stall is a part of a node whose work is overdue.
@@ -210,6 +214,20 @@ func (s *Summary) noteStandby(f *Facts) {
 		s.Nodes += "; node " + shortIDs([]string{p.ID}) + " is on standby"
 		if p.ID == f.Commits.Primary {
 			s.Nodes += ", but leads until another node can"
+		}
+	}
+}
+
+// noteObjections names the nodes that a majority keeps from leading.
+func (s *Summary) noteObjections(f *Facts) {
+	for _, p := range f.Progress {
+		node := "node " + shortIDs([]string{p.ID})
+		if p.Opposed {
+			s.Nodes += "; a majority opposes " + node + " as the primary"
+		}
+		for _, key := range p.HarmfulKeys {
+			s.addTask("%s has to set %s as most nodes do: until then %s leads only if no other can",
+				cmp.Or(f.Owners()[p.ID], "its operator"), quote(key), node)
 		}
 	}
 }

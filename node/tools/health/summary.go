@@ -246,6 +246,7 @@ func (s *Summary) judgeNodes(f *Facts) {
 		s.report(NotReady, describeSilent(f, silent))
 	}
 	s.noteStandby(f)
+	s.noteObjections(f)
 	if c.VacantSeats > 0 {
 		vacant := escape.Plural(c.VacantSeats, "seat is", "seats are") + " vacant"
 		s.Nodes += "; " + vacant

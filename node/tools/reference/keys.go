@@ -21,8 +21,8 @@ import (
 	"concordat/node/config"
 )
 
-// descriptions has a line "key | default | meaning" for each key with an effect. The default is
-// given only where package config has no value for it.
+// descriptions has a line "key | class | default | meaning" for each key with an effect. The
+// default is given only where package config has no value for it.
 //
 //go:embed keys.txt
 var descriptions string
@@ -36,13 +36,19 @@ const Syntax = "The file is JSON, or the same in YAML. A size is a number with `
 	"is in upper case, with two underscores between levels: `CONCORDAT_LEDGER__CHUNK_SIZE=1MB`. A value\n" +
 	"that is JSON is read as JSON, anything else as text. Lists are given whole. Names of interfaces keep\n" +
 	"their case only with `--set`. Variables that Kubernetes sets for a service called `concordat`, such\n" +
-	"as `CONCORDAT_PORT`, are ignored.\n"
+	"as `CONCORDAT_PORT`, are ignored.\n\n" +
+	"A key affects only its node, or the service. The latter kind binds all while its node is the primary,\n" +
+	"so give it the same value everywhere. A node whose value does more harm than that of a majority does\n" +
+	"not lead, and `concordat status` names the key. A key that affects the service once is written to the\n" +
+	"ledger at a founding or a recovery, and all nodes then use that value.\n"
 
 // Key is a key of the configuration that has no keys inside. Its texts are Markdown.
 type Key struct {
 	Path    string
 	Default string // "" if there is none
 	Meaning string
+	// Affects is "node", "service" or "service, once": see Syntax.
+	Affects string
 	// Ignored is the reason why a key of CCF has no effect here, "" if it has one.
 	Ignored string
 }
@@ -52,10 +58,11 @@ func Keys() []Key {
 	keys := collectKeys(reflect.ValueOf(config.Default()), Key{})
 	for line := range strings.Lines(descriptions) {
 		path, rest, _ := strings.Cut(line, " |")
+		class, rest, _ := strings.Cut(rest, " |")
 		fallback, meaning, _ := strings.Cut(rest, "| ")
 		if i := slices.IndexFunc(keys, func(k Key) bool { return k.Path == path }); i >= 0 {
 			keys[i].Default = cmp.Or(strings.TrimSpace(fallback), keys[i].Default)
-			keys[i].Meaning = strings.TrimSpace(meaning)
+			keys[i].Affects, keys[i].Meaning = strings.TrimSpace(class), strings.TrimSpace(meaning)
 		}
 	}
 	return keys
@@ -168,6 +175,9 @@ func WriteKeys(w io.Writer) {
 			heading += " (default: " + k.Default + ")"
 		}
 		fmt.Fprintf(w, "%s\n    %s\n", heading, link.ReplaceAllString(k.Meaning, "$1 (docs/$2)"))
+		if k.Affects != "node" {
+			fmt.Fprintf(w, "    It affects the %s.\n", k.Affects)
+		}
 	}
 	fmt.Fprintf(w, "\nThese keys of CCF 2 to 7 are accepted, and have no effect:\n\n%s", &ignored)
 }

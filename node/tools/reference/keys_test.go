@@ -1,10 +1,12 @@
 package reference
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"testing"
 
+	"concordat/node/config"
 	"concordat/tests/fixture"
 )
 
@@ -31,4 +33,14 @@ func TestKeysInATerminal(t *testing.T) {
 		"\nnetwork.rpc_interfaces.NAME.max_open_sessions_soft (default: 1000)\n",
 		"\ncommand.start.members[].data_json_file\n", "low disk space (docs/OPERATE.md#low-disk-space)",
 		"\nworker_threads\n    all processors are used\n")
+}
+
+func TestNodesCompareEachKeyThatAffectsTheService(t *testing.T) {
+	compared := config.ServiceKeys(math.MaxUint64)
+	for _, k := range Keys() {
+		if k.Ignored == "" && !slices.Contains([]string{"node", "service", "service, once"}, k.Affects) ||
+			(k.Affects == "service") != slices.Contains(compared, k.Path) {
+			t.Errorf("%s cannot have the class %q", k.Path, k.Affects)
+		}
+	}
 }

@@ -158,13 +158,13 @@ func (p *page) writeFlags(flags *pflag.FlagSet) {
 func (p *page) writeConfiguration() {
 	p.printf("\n## Configuration\n\n`concordat help config` prints these keys, and "+
 		"`concordat node --config FILE --check` validates a file.\n\n%s", reference.Syntax)
-	p.table("key", "default", "meaning")
+	p.table("key", "default", "meaning", "affects")
 	var ignored []string
 	for _, k := range reference.Keys() {
 		if k.Ignored != "" {
 			ignored = append(ignored, code(k.Path))
 		} else {
-			p.row(code(k.Path), k.Default, k.Meaning)
+			p.row(code(k.Path), k.Default, k.Meaning, k.Affects)
 		}
 	}
 	p.printf("\nThese keys of CCF 2 to 7 are accepted and have no effect; `concordat help config`, "+

@@ -68,3 +68,27 @@ func TestAnOperatorMovesTheLead(t *testing.T) {
 		t.Error("a command wrote to the folder, whose disk may be the one that is frozen")
 	}
 }
+
+func TestAMajorityOfOperatorsKeepsTheLeadAway(t *testing.T) {
+	c := found(t)
+	alice, bob, carol := c.list[0], c.list[1], c.list[2]
+	c.await(alice, "concordat status", "all is well", "3 of 3 alive")
+	bob.Run("concordat node oppose zoe").Exits(2)
+	bob.Run("concordat node oppose alice").Exits(0).Prints("once a majority")
+	stop(bob)
+	bob.StartUp()
+	c.await(alice, "concordat status", "all is well", "3 of 3 alive")
+	c.awaitPrimary(alice)
+	carol.Run("concordat node oppose alice").Exits(0)
+	c.awaitPrimary(bob, carol)
+
+	stop(alice)
+	alice.StartUp()
+	c.await(bob, "concordat status", "3 of 3 alive", "a majority opposes alice's node")
+	c.awaitPrimary(bob, carol).Run("concordat node handover").Exits(0)
+	c.awaitPrimary(bob, carol)
+	bob.Run("concordat node oppose alice --off").Exits(0).Prints("no longer")
+	bob.Run("concordat node standby").Exits(0)
+	carol.Run("concordat node standby").Exits(0)
+	c.awaitPrimary(alice)
+}

@@ -56,7 +56,7 @@ func TestThreeMachinesComeBackWithOneConfiguration(t *testing.T) {
 	openByVote(s, a, b)
 
 	t.Log("with the new certificate it takes its vacant seat")
-	c.await(boot.Waiting, "put its certificate")
+	c.await(boot.Waiting, "shows no descent")
 	fixture.Write(t, filepath.Join(c.Dir, "service_cert.pem"), s.Cert)
 	c.awaitValues()
 	s.WriteValues(c.Node, 1)

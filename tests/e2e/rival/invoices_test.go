@@ -24,10 +24,14 @@ import (
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 	"concordat/tests/revision"
+	"concordat/tests/robustness/disk"
 	"concordat/tests/service"
 )
 
-func TestMain(m *testing.M) { service.Main(m) }
+func TestMain(m *testing.M) {
+	disk.Main()
+	service.Main(m)
+}
 
 // exchange returns a response as TLS has carried it.
 func exchange(t *testing.T, n *sandbox.Node, bank tls.Certificate, method, path string) string {

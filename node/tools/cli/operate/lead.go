@@ -29,7 +29,7 @@ import (
 
 const operatorCertFile, operatorKeyFile = "operator_cert.pem", "operator_privk.pem"
 
-// leadRunner is one call of `concordat node handover` or `concordat node standby`.
+// leadRunner is one call of `concordat node handover`, `standby` or `oppose`.
 type leadRunner struct {
 	*cmdutil.App
 	service   cmdutil.ServiceFlags
@@ -116,16 +116,26 @@ func (r *leadRunner) setStandby(c *cobra.Command, standby bool) error {
 	if err := r.call(c, method, "/node/standby", &result); err != nil {
 		return err
 	}
-	if result.NotSaved != "" {
-		r.Warn("a restart of the node may undo this, because " + escape.Line(result.NotSaved))
-	}
+	r.warnIfNotSaved(result.NotSaved)
 	return r.Print(result, func(w io.Writer) {
 		fmt.Fprintln(w, escape.Line("Node "+cmdutil.ShortID(result.NodeID)+" "+text))
 	})
 }
 
+func (r *leadRunner) warnIfNotSaved(reason string) {
+	if reason != "" {
+		r.Warn("a restart of the node may undo this, because " + escape.Line(reason))
+	}
+}
+
 // call makes a request to the operator's node, and to no other.
 func (r *leadRunner) call(c *cobra.Command, method, path string, result any) error {
+	return r.withNode(c, func(node *client.Client, url string) error {
+		return requestLead(c.Context(), node, url, method, path, result)
+	})
+}
+
+func (r *leadRunner) withNode(c *cobra.Command, use func(*client.Client, string) error) error {
 	if (r.cert == "") != (r.key == "") {
 		return cmdutil.Usagef("--operator-cert and --operator-key belong together: name both")
 	}
@@ -145,12 +155,17 @@ func (r *leadRunner) call(c *cobra.Command, method, path string, result any) err
 	if err != nil {
 		return err
 	}
-	a, err := service.At(url).Do(c.Context(), method, path, nil, nil)
+	return use(service.At(url), url)
+}
+
+func requestLead(ctx context.Context, node *client.Client, url, method, path string,
+	result any) error {
+	a, err := node.Do(ctx, method, path, nil, nil)
 	switch {
 	case err != nil:
 		return fmt.Errorf("your node at %s: %w", url, err)
 	case client.NotThere(a.Err()):
-		return fmt.Errorf("the node at %s lacks this endpoint, as those before 0.5.0 do: restart it to move the lead", url)
+		return fmt.Errorf("the node at %s lacks this endpoint, as earlier releases do: upgrade it, or restart it to move its lead", url)
 	case a.Status == http.StatusServiceUnavailable:
 		return cmdutil.NotReady(a.Err())
 	case a.Err() != nil:

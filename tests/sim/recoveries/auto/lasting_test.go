@@ -4,24 +4,31 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"concordat/node/boot"
 )
 
 // lastingFault is a fault of one organisation that lasts until the next power cut.
 type lastingFault string
 
 const (
-	nodeOff      lastingFault = "is off"
-	clockAhead   lastingFault = "has a clock that is ahead"
-	clockBehind  lastingFault = "has a clock that is behind"
-	unjoinable   lastingFault = "asks and answers, but has no channel"
-	noWayOut     lastingFault = "answers, but reaches no node"
-	noWayIn      lastingFault = "asks, but no node reaches it"
-	oldDisk      lastingFault = "has an old disk"
-	deadFollower lastingFault = "has a dead follower"
+	nodeOff       lastingFault = "is off"
+	clockAhead    lastingFault = "has a clock that is ahead"
+	clockBehind   lastingFault = "has a clock that is behind"
+	unjoinable    lastingFault = "asks and answers, but has no channel"
+	noWayOut      lastingFault = "answers, but reaches no node"
+	noWayIn       lastingFault = "asks, but no node reaches it"
+	oldDisk       lastingFault = "has an old disk"
+	deadFollower  lastingFault = "has a dead follower"
+	foreign       lastingFault = "runs an unrelated service"
+	forgesLedger  lastingFault = "claims a later ledger"
+	forgesQuorum  lastingFault = "claims a successor with a quorum"
+	forgesPrimary lastingFault = "claims that the service still runs"
 )
 
 var lastingFaults = []lastingFault{
 	nodeOff, clockAhead, clockBehind, unjoinable, noWayOut, noWayIn, oldDisk, deadFollower,
+	foreign, forgesLedger, forgesQuorum, forgesPrimary,
 }
 
 // promisedLimit is the time from the start of the last machine to an open service.
@@ -39,6 +46,26 @@ func (m *machine) clockError() time.Duration {
 
 func (m *machine) hasChannels() bool {
 	return m.fault != unjoinable && m.fault != noWayOut && m.fault != noWayIn
+}
+
+// forgedAnswer returns what a machine without a node tells one that has this ledger.
+func (m *machine) forgedAnswer(ledger boot.Position) (a boot.Answer, answers bool) {
+	a = boot.Answer{
+		Node: "forged", Phase: boot.Open, Service: "foreign", Recoveries: 99, HasPrimary: true,
+	}
+	switch m.fault {
+	case foreign:
+	case forgesLedger:
+		later := boot.Position{Recoveries: 99, Service: "foreign"}
+		a = boot.Answer{Node: a.Node, Phase: boot.Waiting, Position: later, Floor: later}
+	case forgesQuorum:
+		a.Phase, a.Position, a.HasQuorum = boot.Successor, ledger, true
+	case forgesPrimary:
+		a.Service, a.Recoveries = ledger.Service, ledger.Recoveries
+	default:
+		return a, false
+	}
+	return a, true
 }
 
 // canServe reports whether a machine is expected back in the service.
@@ -86,7 +113,7 @@ func (w *world) cutPowerWith(fault lastingFault, at int) {
 	m := w.machines[at]
 	m.fault = fault
 	switch fault {
-	case nodeOff:
+	case nodeOff, foreign, forgesLedger, forgesQuorum, forgesPrimary:
 		m.startAt = never
 	case oldDisk:
 		m.replaceDisk(m.backup)

@@ -36,6 +36,7 @@ var mutations = []mutant.Bug{
 	{"a quorum needs most voting seats", seatsFile, "2*c.TakenVoting >= max(c.Voting, 1)", "2*c.TakenVoting > c.Voting"},
 	{"a node ignores clocks", absentFile, "return s.Time != 0 &&", "return false &&"},
 	{"a node waits for a better seat without a limit", decideFile, "case v.canGatherQuorum() &&", "case len(ahead) == 0 && v.canGatherQuorum() &&"},
+	{"an unproven word is a veto", "node/boot/view.go", "s.Verified && fits(s)", "fits(s)"},
 	{"a node passes over no successor", absentFile, "|| v.isPassedOver(s)", ""},
 	{"one approval holds a successor in place", giveWayFile, "!own.Irreplaceable", "own.Approvals == 0"},
 	{"a successor wastes approvals that no other can do without", giveWayFile, "&& !own.Irreplaceable", ""},

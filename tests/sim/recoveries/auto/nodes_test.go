@@ -99,6 +99,11 @@ func (w *world) observe(n *node) *boot.View {
 			})
 		}
 	}
+	for _, m := range w.machines {
+		if a, answers := m.forgedAnswer(n.self.Ledger); answers {
+			v.Seen = append(v.Seen, boot.Seen{Address: m.address, Answer: a})
+		}
+	}
 	w.seen, n.self.Hears = v.Seen, v.Heard()
 	n.timers.Advance(epoch.Add(w.now), v)
 	return v
