@@ -148,7 +148,7 @@ func TestAnotherOrder(t *testing.T) {
 	bob.StartNode()
 	carol.Run(joinLine(carol)).Exits(0).Prints("your follower votes")
 	carol.Run(joinLine(carol)).Exits(0)
-	founder.WaitOutput("waiting for the node of carol")
+	founder.WaitOutput("and the node of carol")
 	carol.StartNode()
 	fixture.Equal(t, founder.WaitExit(), 0)
 	fixture.Equal(t, early.WaitExit(), 0)
