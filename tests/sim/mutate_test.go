@@ -145,6 +145,6 @@ func TestMutationsOfHealth(t *testing.T) {
 // The oracle fails if only the primary judges its commits, as in release 0.5.0.
 func TestMutationsOfSupport(t *testing.T) {
 	mutant.Gate(t, []mutant.Bug{
-		{"backups stay while nothing commits", coreDir + "support.go", " || h.standstill.isOverdue", ""},
+		{"backups stay while nothing commits", coreDir + "support.go", "c.isLeaderLate() || h.standstill.isOverdue", "c.isLeaderLate()"},
 	}, "-test.run", "TestASickMinority")
 }
