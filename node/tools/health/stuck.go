@@ -196,6 +196,11 @@ func describeCure(f *Facts, found *Finding) string {
 		found.Part != rule.Log.String() {
 		cure += "; `concordat node standby` lets another node lead meanwhile"
 	}
+	// On a thin link of the primary, the connection to one backup may crowd out that to another.
+	isOfPath := found.Part == rule.Link.String() || found.Part == rule.Replication.String()
+	if primary := f.Commits.Primary; isOfPath && primary != "" && primary != found.NodeID {
+		cure += "; the cause may also be at the other end, node " + shortIDs([]string{primary})
+	}
 	return cure
 }
 

@@ -280,3 +280,11 @@ func TestAnElectionBetweenTwoRequestsBlamesNobody(t *testing.T) {
 	})
 	fixture.Contains(t, s.Service, "all is well")
 }
+
+func TestAStuckLinkIsNamedByBothEnds(t *testing.T) {
+	f := &Facts{Commits: Commits{Primary: "aaaaaaaa"}}
+	for part, want := range map[string]bool{"link": true, "replication": true, "disk": false} {
+		cure := describeCure(f, &Finding{NodeID: "b", Part: part})
+		fixture.Equal(t, strings.Contains(cure, "other end, node aaaaaaaa"), want, part)
+	}
+}
