@@ -126,7 +126,8 @@ func (c *Core) canElectWithout(out uint64) bool {
 func (c *Core) hasWithdrawnFrom(id uint64) bool {
 	p := c.health.peers[id]
 	return p != nil && p.outrankedFor > 0 &&
-		(p.objection == isFailing || p.objection == isOpposed && p.outrankedFor > c.cfg.StallTimeout)
+		(p.objection == isFailing ||
+			p.objection == isOpposed && p.outrankedFor > c.cfg.StallTimeout)
 }
 
 // ignores reports whether a message is dropped, as a network could drop it.

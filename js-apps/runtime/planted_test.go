@@ -370,7 +370,7 @@ func TestPlantedPanicsOfHostFunctionsEndTheIsolate(t *testing.T) {
 	}
 }
 
-func TestAForgedCountOfTheHeapRaisesNoLimit(t *testing.T) {
+func TestPlantedCountOfTheHeapRaisesNoLimit(t *testing.T) {
 	v := newVictim(t)
 	var before, after uint64
 	v.State = HostFunc(func(i *Isolate, _ Value, _ []Value) Value {

@@ -49,7 +49,7 @@ func TestARawAccessIsFound(t *testing.T) {
 var (
 	regionAccessor = regexp.MustCompile(`^((ptrAt|sliceAt|region\.At|region\.Slice)\[|\w+\.region\.(Bytes|Text)$)`)
 	// immediateUsers keep nothing of their arguments, and do not call the engine.
-	immediateUsers = []string{"copy", "clear", "append", "string", "appendLatin1", "appendUTF16"}
+	immediateUsers = []string{"copy", "clear", "append", "string", "appendLatin1", "utf8Size", "appendUTF16"}
 )
 
 // rawAccesses returns the lines that break the rule. A blank import is for go:linkname.
