@@ -1,10 +1,12 @@
 package governance
 
 import (
+	"cmp"
 	"errors"
 
 	"concordat/governance/auth"
 	"concordat/governance/followerkey"
+	"concordat/governance/revoked"
 	"concordat/governance/tables"
 	"concordat/ledger/kv"
 	"concordat/ledger/witness"
@@ -18,7 +20,8 @@ func SetFollowerKey(tx *kv.Tx, req *auth.Request) error {
 			"The request does not name a follower's key in at most %d bytes.",
 			witness.MaxFollowerKeyMessage)
 	}
-	if err := followerkey.Check(tx, req.MemberID, next); err != nil {
+	err = cmp.Or(followerkey.Check(tx, req.MemberID, next), revoked.Read(tx).Check(tx, next.Cert))
+	if err != nil {
 		code := InvalidInput
 		if errors.Is(err, followerkey.ErrNoRule) {
 			code = AuthorizationFailed

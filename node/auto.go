@@ -168,7 +168,7 @@ func (a *autoStarter) BeginTx() *kv.Tx {
 // HasPrimary implements boot.Node.
 func (a *autoStarter) HasPrimary() bool {
 	_, known := a.cluster.PrimaryID()
-	return known && !a.cluster.IsIsolated() && !a.cluster.LacksQuorum()
+	return known && a.cluster.HasWorkingPrimary()
 }
 
 // IsStuck implements boot.Node.

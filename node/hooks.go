@@ -25,6 +25,7 @@ func (n *Node) registerHooks() {
 	n.state.OnRollback(n.secrets.Rollback)
 	n.state.OnCommit(tables.SignaturesTable, n.onSignatureCommitted)
 	n.state.OnEveryCommit(n.index.Committed)
+	n.state.OnEveryCommit(n.timeline.Committed)
 	n.endpoints.RegisterHooks(n.state)
 	n.cluster.RegisterHooks(n.state, n.history.Stated)
 	n.state.OnCommit(tables.NodesInfo, n.cluster.OnNodesCommitted)

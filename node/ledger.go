@@ -12,6 +12,7 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 	"concordat/ledger/store"
+	"concordat/ledger/txtime"
 	"concordat/node/capacity"
 	"concordat/node/cluster"
 	"concordat/node/cluster/membership"
@@ -28,6 +29,7 @@ func (s snapshotLedger) Begin() *kv.Tx { return s.currentReplica().Begin() }
 
 // SubmitEvidence implements snapshots.Ledger.
 func (s snapshotLedger) SubmitEvidence(tx *kv.Tx, digest ledger.Digest) (ledger.TxID, error) {
+	s.timeline.Store(tx)
 	return s.currentReplica().Submit(tx, consensus.SubmitOptions{Claims: digest})
 }
 
@@ -77,6 +79,18 @@ func (s snapshotLedger) onSnapshotDue(d consensus.SnapshotDue) {
 
 // currentReplica returns the node's replica, nil before it takes part in consensus.
 func (n *Node) currentReplica() *consensus.Replica { return n.replica.Load() }
+
+// signatureTime returns the time for the next signature.
+func (n *Node) signatureTime() time.Time {
+	tx := n.state.Begin()
+	previous, _ := txtime.Signed(tx)
+	recorded := txtime.Recorded(tx)
+	tx.Release()
+	if n.currentReplica() == nil { // the only node of a founding or a recovery
+		return time.UnixMilli(max(n.opts.Now().UnixMilli(), previous, recorded))
+	}
+	return time.UnixMilli(n.endpoints.Scheduler.Clock.SignatureTime(previous, recorded))
+}
 
 // spillDir is the folder in ledger.state_directory for the files of the state. It is emptied at
 // each start. Other files beside it are not the node's and stay.

@@ -36,6 +36,7 @@ import (
 	"concordat/node/cluster"
 	"concordat/node/cluster/join"
 	"concordat/node/cluster/membership"
+	"concordat/node/conditions"
 	"concordat/node/endpoints"
 	"concordat/node/endpoints/operator"
 	"concordat/node/history"
@@ -49,6 +50,7 @@ import (
 	"concordat/node/recovery/readiness"
 	"concordat/node/scrub"
 	"concordat/node/snapshots"
+	"concordat/node/timeline"
 )
 
 // Node is one running node.
@@ -87,14 +89,16 @@ type Node struct {
 	// service, so that a goroutine that sees the replica also sees the whole identity.
 	replica atomic.Pointer[consensus.Replica]
 
-	endpoints *endpoints.Set
-	history   *history.Cache
-	archive   *archive.Archive // nil without ledger.archive_url
-	index     *index.Index
-	scrubber  *scrub.Scrubber
-	backup    scrub.Backup
-	rekeyer   *cluster.Rekeyer
-	keyring   *keyrings.Keeper
+	endpoints  *endpoints.Set
+	history    *history.Cache
+	archive    *archive.Archive // nil without ledger.archive_url
+	index      *index.Index
+	scrubber   *scrub.Scrubber
+	conditions conditions.List
+	timeline   timeline.Timeline
+	backup     scrub.Backup
+	rekeyer    *cluster.Rekeyer
+	keyring    *keyrings.Keeper
 	// snapshots writes this node's snapshots.
 	snapshots *snapshots.Maker
 	// downloads are those of snapshots from this node. fetchTurn is snapshots.Chooser.Turn.
@@ -222,7 +226,9 @@ func (n *Node) initComponents() (err error) {
 		n.secretSealer = recovery.NewSecretSealer(&recovery.Vault{Dir: dir, Sealer: n.opts.Sealer},
 			n.recovery.NewestSecret, n.recovery.LatestSecret, n.opts.Log)
 	}
-	n.signer = &rootSigner{random: n.opts.Random, now: n.opts.Now, node: n.id.node, nodeID: n.ID()}
+	n.signer = &rootSigner{
+		random: n.opts.Random, now: n.signatureTime, node: n.id.node, nodeID: n.ID(),
+	}
 	n.certificates = &certManager{
 		id: n.id, signer: n.signer, random: n.opts.Random,
 		options: func() (identityOptions, error) {

@@ -43,7 +43,7 @@ func (n operatorView) Storage() scrub.Report {
 	index := n.index.Status()
 	r := scrub.Report{
 		NodeID: n.ID(), Damaged: n.scrubber.Damaged(), IndexLag: index.Lag,
-		Backup: n.backup.Newest(n.cluster.Committed().Seqno),
+		Backup: n.backup.Newest(n.cluster.Committed().Seqno), BackupEnd: n.backup.End(),
 	}
 	for _, name := range n.endpoints.LostModelFiles() {
 		r.Damaged = append(r.Damaged, scrub.File{Name: name, Place: scrub.InModels})
@@ -55,7 +55,8 @@ func (n operatorView) Storage() scrub.Report {
 }
 
 // ObserveBackup implements operator.Node.
-func (n operatorView) ObserveBackup(ctx context.Context, snapshot ledger.Seqno) error {
+func (n operatorView) ObserveBackup(ctx context.Context, last, snapshot ledger.Seqno) error {
+	n.backup.ObserveEnd(min(last, n.state.Head().Seqno)) // the primary may have told of a later commit
 	return n.backup.Observe(ctx, snapshot, false)
 }
 

@@ -55,15 +55,16 @@ func (h *heldFlush) age(now time.Time, writersWait bool, flushed ledger.Seqno,
 	return max(min(waited, snapshotsFrozenFor), waited-snapshotGrace)
 }
 
-// shedsUsers reports whether load balancers should send users to other nodes because of a stall.
+// shedsUsers reports whether load balancers should send users to other nodes.
 func (n *Node) shedsUsers() bool {
 	r := n.currentReplica()
 	if r == nil {
 		return false
 	}
 	disks := n.disks.Status()
-	waitsForSpace := *cmp.Or(disks.Service, &disks.State) >= capacity.Reserve // reads go on then
-	return shedsUsers(r.Health(), disks.State) || n.cluster.LacksQuorum() && !waitsForSpace
+	waitsForSpace := *cmp.Or(disks.Service, &disks.State) >= capacity.Reserve &&
+		!n.cluster.IsIsolated() // reads go on then
+	return shedsUsers(r.Health(), disks.State) || !n.cluster.HasWorkingPrimary() && !waitsForSpace
 }
 
 // shedsUsers makes one exception: if all disks are full, reads must go on.

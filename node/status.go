@@ -37,8 +37,8 @@ func (n operatorView) Evidence() *attest.Evidence { return n.id.evidence }
 // Ready implements operator.Node. A node without a primary would serve old state, and so would a
 // stalled or a retired one.
 func (n operatorView) Ready(actor string) bool {
-	return n.certificates.endorsed.Load() && !n.cluster.IsIsolated() && !n.shedsUsers() &&
-		!n.cluster.IsRetired() && (actor != "app" || n.appOpen.Load())
+	return n.certificates.endorsed.Load() && !n.shedsUsers() && !n.cluster.IsRetired() &&
+		(actor != "app" || n.appOpen.Load())
 }
 
 // OwnNodeInfo implements operator.Node.

@@ -11,6 +11,7 @@ import (
 	"concordat/ledger/kv"
 	"concordat/node/capacity"
 	"concordat/node/cluster"
+	"concordat/node/conditions"
 	"concordat/node/endpoints"
 	"concordat/node/endpoints/operator"
 	"concordat/node/history"
@@ -49,7 +50,8 @@ func (n *Node) wireEndpoints() (err error) {
 		Log: o.Log, LostThrough: lost, AwaitSpace: n.awaitStateSpace, Disk: &n.stateDisk,
 		IsSealed: n.recovery.InProgress,
 	})
-	n.scrubber, n.backup.SignedAt = n.newScrubber(), n.history.SignedAt
+	n.scrubber = n.newScrubber()
+	n.backup.SignedAt, n.backup.CommittedAt = n.history.SignedAt, n.history.CommittedAt
 	n.disks = capacity.New(capacity.Config{
 		Dirs: o.watchedDirs(), Limits: capacity.Limits{
 			Warning: o.Config.Ledger.FreeWarning.Bytes, Reserve: o.Config.Ledger.FreeReserve.Bytes,
@@ -64,7 +66,9 @@ func (n *Node) wireEndpoints() (err error) {
 	}
 	n.server = server.NewServer(server.Config{
 		Handler: n.endpoints.Handle, RefuseBody: n.endpoints.RefuseBody, Log: o.Log,
+		OnFull: func() { n.conditions.Refused(conditions.Route{}, frontend.CodeSessionCapExhausted) },
 	})
+	n.wireConditions()
 	return nil
 }
 
@@ -97,7 +101,7 @@ func (n *Node) endpointsConfig(files *snapshots.Files) endpoints.Config {
 			},
 			Topology: n.cluster, Forwarder: n.cluster, Interfaces: n.rpc.Rules(),
 			MaxUncommitted: o.Config.Consensus.MaxUncommitted, DiskFull: n.disks.RefusesWrites,
-			Budget: n.budget, Writes: n.writes, Erasure: n.keyring,
+			Budget: n.budget, Writes: n.writes, Erasure: n.keyring, Conditions: &n.conditions,
 			Receipt: n.history.Receipt, Log: o.Log, Observe: o.Observe,
 			Welcome: endpoints.Welcome(n.rpc.Published, n.serviceCert.Load,
 				func(i *server.Interface) *x509.Certificate { return n.server.Certificate(i) }),
@@ -112,6 +116,7 @@ func (n *Node) endpointsConfig(files *snapshots.Files) endpoints.Config {
 		GovernanceOpen: func() bool {
 			return n.certificates.endorsed.Load() && n.currentReplica() != nil
 		},
+		Timeline:     &n.timeline,
 		AppOpen:      n.isAppOpen,
 		Keyring:      n.keyring,
 		HasFreeSpace: n.hasFreeSpace,

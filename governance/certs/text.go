@@ -11,6 +11,9 @@ func formatWarning(c Certificate, state State, now time.Time) string {
 	if c.RenewalLeadTime > 0 && state != NotYetValid {
 		text += "the rule of the members did not renew it, and the log of the primary says why: "
 	}
+	if state == NotYetValid && (c.Kind == Node || c.Kind == Service) {
+		text += "if a clock was ahead when the nodes started, restart them; otherwise "
+	}
 	return text + describeRemedy(c, state)
 }
 

@@ -1,6 +1,7 @@
 package features
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -119,4 +120,20 @@ func (r *Releases) Support(n *tables.NodeInfo) Support {
 		}
 	}
 	return Support{Features: OfRelease(Release4).Features}
+}
+
+// parseRelease returns the three numbers of a version, with zeros for those that it lacks.
+func parseRelease(version string) []int {
+	numbers := make([]int, 3)
+	_, _ = fmt.Sscanf(version, "%d.%d.%d", &numbers[0], &numbers[1], &numbers[2])
+	return numbers
+}
+
+// CompareVersions orders two versions by their numbers. One without numbers comes first.
+func CompareVersions(a, b string) int { return slices.Compare(parseRelease(a), parseRelease(b)) }
+
+// IsNewerThan reports whether a feature came after a version. It is false for a version without
+// numbers.
+func IsNewerThan(feature, version string) bool {
+	return CompareVersions(version, "") > 0 && CompareVersions(Since(feature), version) > 0
 }

@@ -24,6 +24,8 @@ type Caller struct {
 	Account string
 	// Valid is the time in which all certificates of the chain are valid.
 	Valid keys.Validity
+	// Issuers are the other certificates of the chain, in PEM.
+	Issuers []string
 }
 
 // Verify names the holder of a certificate. issuers are those that the client sent after it. All
@@ -47,6 +49,7 @@ func (a *Authorities) Verify(tx *kv.Tx, certDER []byte, issuers [][]byte,
 		Account: Account(owner, cert.Subject), Valid: keys.CertValidity(cert),
 	}
 	for _, issuer := range chain[1:] {
+		c.Issuers = append(c.Issuers, string(keys.CertPEM(issuer.Raw)))
 		if issuer.NotBefore.After(c.Valid.NotBefore) {
 			c.Valid.NotBefore = issuer.NotBefore
 		}

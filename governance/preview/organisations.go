@@ -53,6 +53,7 @@ func (r *dryRun) checkOrganisations(after *stateSummary) {
 	}
 	r.checkRuleCoverage(after)
 	r.checkAllowedKeys()
+	r.checkRevokedRights(after)
 	r.reportNumbers(after)
 }
 

@@ -4,7 +4,6 @@ package readers
 
 import (
 	"crypto/x509"
-	"slices"
 
 	"concordat/governance/followerkey"
 	"concordat/governance/organisation"
@@ -18,6 +17,7 @@ func IsClosed(tx *kv.Tx) bool { return tx.Map(tables.ClosedServiceTable).Has(tab
 
 // Admits reports whether a certificate is an operator's, or has the key of a member, a follower or
 // a voted reader. A follower has no certificate until it has read the ledger, so the key counts.
+// The caller asks the list of revoked keys.
 func Admits(tx *kv.Tx, cert *x509.Certificate) bool {
 	id := keys.CertKeyID(cert)
 	hasKey := func(text string) bool {
@@ -33,11 +33,11 @@ func Admits(tx *kv.Tx, cert *x509.Certificate) bool {
 	if isMembersOperator(tx, keys.CertID(cert.Raw)) {
 		return true
 	}
-	isVoted := isNamedOperator(tx, keys.CertID(cert.Raw))
+	isVoted := tables.NamesOperator(tx, keys.CertID(cert.Raw))
 	tables.Readers.EachReadable(tx, func(_ string, r tables.Reader) {
 		isVoted = isVoted || hasKey(r.Cert)
 	})
-	return isVoted && !isRevoked(tx, cert)
+	return isVoted
 }
 
 func isMembersOperator(tx *kv.Tx, id string) (found bool) {
@@ -45,22 +45,4 @@ func isMembersOperator(tx *kv.Tx, id string) (found bool) {
 		found = found || organisation.FromMember(member, m.MemberData).OperatorID == id
 	})
 	return found
-}
-
-// isNamedOperator is for services whose members have no records of organisations.
-func isNamedOperator(tx *kv.Tx, id string) bool {
-	rule, _, _ := tables.ReplacingNodes.Get(tx) // a rule that cannot be read names nobody
-	found := slices.Contains(rule.Operators, id)
-	tables.Nodes.EachReadable(tx, func(_ string, n tables.NodeInfo) {
-		found = found || n.Status == tables.NodeTrusted && n.Operator == id
-	})
-	return found
-}
-
-// isRevoked reports whether a key has left with a member.
-func isRevoked(tx *kv.Tx, cert *x509.Certificate) bool {
-	digests := organisation.KeyDigests(string(keys.CertPEM(cert.Raw)))
-	return slices.ContainsFunc(tables.ReadFormer(tx), func(f organisation.Former) bool {
-		return slices.ContainsFunc(digests, func(d string) bool { return f.Revoked[d] != "" })
-	})
 }

@@ -1,6 +1,8 @@
 package tables
 
 import (
+	"slices"
+
 	"concordat/governance/organisation"
 	"concordat/ledger/kv"
 )
@@ -75,4 +77,14 @@ func ReservedSeatRefusal(tx *kv.Tx, n *NodeInfo) (why string) {
 		}
 	})
 	return why
+}
+
+// NamesOperator reports whether an operator has a trusted node, or is in the replacement rule.
+func NamesOperator(tx *kv.Tx, id string) bool {
+	rule, _, _ := ReplacingNodes.Get(tx) // a rule that cannot be read names no operator
+	found := slices.Contains(rule.Operators, id)
+	Nodes.EachReadable(tx, func(_ string, n NodeInfo) {
+		found = found || n.Status == NodeTrusted && n.Operator == id
+	})
+	return found
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"time"
 
 	"concordat/js-apps/runtime"
@@ -215,6 +216,7 @@ func (it *interpreter) loadEndpoint(c *callState, e Endpoint, m ModuleSource, o 
 		}
 		it.setModules(m)
 		defer it.dropModules()
+		it.code.faults.Delete(e.Module)
 		module, errText := it.loadModule(e.Module, o)
 		it.loadInterrupted = it.loadInterrupted || it.iso.Canceled() || it.iso.TimedOut()
 		switch {
@@ -225,9 +227,11 @@ func (it *interpreter) loadEndpoint(c *callState, e Endpoint, m ModuleSource, o 
 			return nil
 		case it.iso.TimedOut():
 			out.Error = &Failure{HTTPMessage: messageTimedOut, TimedOut: true}
+			it.code.faults.Store(e.Module, messageTimedOut)
 			return nil
 		case errText != "":
 			out.Error = &Failure{HTTPMessage: errText}
+			it.code.faults.Store(e.Module, errText)
 			return nil
 		}
 		it.modules[e.Module] = module
@@ -313,8 +317,13 @@ func prepareExports(i *runtime.Isolate, m runtime.Value) {
 // takes the value over.
 func (it *interpreter) logTopLevel(name string, thrown runtime.Value, o Options) {
 	what := "log_exception_details would show what"
-	if d := it.describeException(thrown); o.LogDetails {
+	d := it.describeException(thrown)
+	if o.LogDetails {
 		what = it.call.detailsForLog(d)
+	}
+	// A module that has asked the service may only lack an answer, but none gives it a global.
+	if !it.impure || strings.HasPrefix(d.Reason, "ReferenceError") {
+		it.code.faults.Store(name, d.Reason)
 	}
 	it.call.writeLog(slog.LevelWarn, "js",
 		"the top level of "+name+", or of a module it imports, threw, and the rest of it did not run: "+what)

@@ -2,7 +2,10 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"sync"
 
 	"concordat/js-apps/api/internal/codecache"
@@ -113,6 +116,8 @@ type codeCache struct {
 		sync.Mutex
 		code map[string][]byte
 	}
+	// faults has, by entry module, why its last load failed. A text may have private data.
+	faults sync.Map
 }
 
 func newCodeCache() *codeCache {
@@ -216,6 +221,9 @@ func (a *Apps) adoptStaged(g *generation, key imageKey, m ModuleSource) *interpr
 	for name, code := range s.it.code.mu.code { // no other interpreter has it
 		g.code.Put(name, code)
 	}
+	for name, fault := range s.it.code.faults.Range {
+		g.code.faults.Store(name, fault)
+	}
 	s.it.code = g.code
 	return s.it
 }
@@ -230,6 +238,21 @@ func (a *Apps) Unstage() {
 	}
 }
 
+// FailedToLoad reports whether the last load of an application's entry module has failed.
+func (a *Apps) FailedToLoad(module string, m ModuleSource, o Options) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	_, failed := a.ensureGeneration(m.Version(), o.Limits).code.faults.Load(module)
+	return failed
+}
+
+// ErrNotLoaded means that a module fails to load, whatever the tables have.
+var ErrNotLoaded = errors.New("the module cannot load")
+
+// slowLoadFactor is how much longer than by default a check lets a module load, since members may
+// have raised the limit.
+const slowLoadFactor = 10
+
 // Export is the kind of a module's export.
 type Export uint8
 
@@ -242,6 +265,7 @@ const (
 
 // Exports loads a module like the first request of an endpoint, on empty tables, and lists its
 // exports. ok is false when the result may differ on a node, since the module needs more to load.
+// With ErrNotLoaded there may be exports too.
 func Exports(ctx context.Context, module string, m ModuleSource,
 	h *Host) (exports map[string]Export, ok bool, err error) {
 	it, err := newInterpreter(false, h.concordatFeatures(), nil)
@@ -252,9 +276,14 @@ func Exports(ctx context.Context, module string, m ModuleSource,
 	it.code, it.call = newCodeCache(), &callState{ctx: ctx, host: h}
 	out, o := &Response{}, DefaultOptions()
 	o.LogDetails = true
-	if err := it.loadEndpoint(it.call, Endpoint{Module: module}, m, o, out); err != nil ||
-		out.Error != nil {
-		return nil, false, ctx.Err()
+	o.Limits.Time *= slowLoadFactor
+	err = it.loadEndpoint(it.call, Endpoint{Module: module}, m, o, out)
+	var loadErr error
+	if fault, failed := it.code.faults.Load(module); failed {
+		loadErr = fmt.Errorf("%w: %s", ErrNotLoaded, fault)
+	}
+	if err != nil || out.Error != nil {
+		return nil, false, cmp.Or(ctx.Err(), loadErr)
 	}
 	exports = map[string]Export{}
 	err = it.iso.Run(ctx, DefaultLimits.toRuntime(), func() error {
@@ -267,7 +296,7 @@ func Exports(ctx context.Context, module string, m ModuleSource,
 		})
 		return nil
 	})
-	return exports, ok && err == nil, ctx.Err()
+	return exports, ok && err == nil, cmp.Or(ctx.Err(), loadErr)
 }
 
 // classifyExport recognises an async function by its class, which scripts do not change by

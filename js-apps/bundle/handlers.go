@@ -3,6 +3,7 @@ package bundle
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -19,6 +20,15 @@ import (
 // mistake gives a warning. CCF deploys both, and so does a node. The warnings begin with those of
 // CheckProperties.
 func (b *Bundle) CheckHandlers(ctx context.Context) (warnings []string, err error) {
+	return b.checkHandlers(ctx, false)
+}
+
+// CheckDeployable is CheckHandlers for a proposal, in which a module that cannot load is an error.
+func (b *Bundle) CheckDeployable(ctx context.Context) (warnings []string, err error) {
+	return b.checkHandlers(ctx, true)
+}
+
+func (b *Bundle) checkHandlers(ctx context.Context, mustLoad bool) (warnings []string, err error) {
 	var metadata struct {
 		Endpoints map[string]map[string]handlerRef `json:"endpoints"`
 	}
@@ -33,15 +43,15 @@ func (b *Bundle) CheckHandlers(ctx context.Context) (warnings []string, err erro
 		for _, verb := range slices.Sorted(maps.Keys(metadata.Endpoints[route])) {
 			h := metadata.Endpoints[route][verb]
 			exports, ok, err := l.loadExports(ctx, h)
-			if err != nil {
-				return warnings, err
-			}
 			warnings, l.warnings = append(warnings, l.warnings...), nil
 			where := fmt.Sprintf("%s: endpoint %s %q", metadataFile, strings.ToUpper(verb), route)
 			if advice := l.adviseWebGlobals(h); advice != "" {
 				warnings = append(warnings, where+": "+advice)
 			}
 			warnings = append(warnings, l.adviseLocales(h, searchedForLocales)...)
+			if err != nil && (mustLoad || !errors.Is(err, api.ErrNotLoaded)) {
+				return warnings, errors.New(replaceUnprintable(h.Module + ": " + err.Error()))
+			}
 			if !ok {
 				continue
 			}

@@ -39,6 +39,11 @@ func TestHandlers(t *testing.T) {
 			t.Fatal(err)
 		}
 		warnings, err := b.CheckHandlers(t.Context())
+		_, refused := b.CheckDeployable(t.Context())
+		throws := strings.Contains(c.warning, "TypeError") || strings.Contains(c.warning, "ReferenceError")
+		if (refused != nil) != (throws || c.refusal != "") {
+			t.Errorf("%s: as a proposal: %v", c.source, refused)
+		}
 		warned := strings.Join(warnings, "\n")
 		if !strings.Contains(warned, c.warning) || (c.warning == "") != (warned == "") {
 			t.Errorf("%s: warned %q, want %q", c.source, warned, c.warning)

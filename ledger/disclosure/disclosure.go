@@ -13,6 +13,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/merkle"
+	"concordat/ledger/txtime"
 )
 
 const (
@@ -102,6 +103,9 @@ type Header struct {
 	Signature Signature `json:"signature"`
 	// Gap begins at Start. Signature is then the first with a time after it, if the page has one.
 	Gap *Gap `json:"gap,omitempty"`
+	// Steps has the contradictions of time in the page. It is nil if a node of 0.5.0 made the page,
+	// which did not look for them.
+	Steps []txtime.Step `json:"steps,omitzero"`
 	// Committed is the end of the committed ledger when the page was read.
 	Committed ledger.Seqno `json:"committed"`
 	ReadAt    time.Time    `json:"read_at"`

@@ -1,6 +1,8 @@
 package txtime
 
 import (
+	"slices"
+
 	"concordat/ledger"
 	"concordat/ledger/kv"
 )
@@ -16,8 +18,9 @@ type Drift struct {
 	markSeqno ledger.Seqno
 	markClock int64
 
-	seen   ledger.Seqno // the end of the state that was observed last
-	behind int64        // of the last transaction that was newer than a mark
+	seen ledger.Seqno // the end of the state that was observed last
+	// behind is of the last recorded time, and of the last signature, that were newer than a mark.
+	behind [2]int64
 }
 
 // Mark records the service's commit, for which the observer asked after it had read its clock. An
@@ -31,18 +34,21 @@ func (d *Drift) Mark(committed ledger.Seqno, clock int64) {
 // Observe returns by how many seconds the ledger's time is ahead of the clock, or behind it if
 // negative. It returns 0 within MaxDrift.
 func (d *Drift) Observe(tx *kv.Tx, clock int64) (seconds int64) {
-	recorded := Recorded(tx)
-	seqno, _ := tx.Map(Table).Version(rowKey)
-	if d.markClock != 0 && seqno > max(d.markSeqno, d.seen) {
-		d.behind = d.markClock - recorded
+	recordedAt, _ := tx.Map(Table).Version(rowKey)
+	signed, signedAt := Signed(tx)
+	times, seqnos := [2]int64{Recorded(tx), signed}, [2]ledger.Seqno{recordedAt, signedAt}
+	for i, millis := range times {
+		if d.markClock != 0 && seqnos[i] > max(d.markSeqno, d.seen) {
+			d.behind[i] = d.markClock - millis
+		}
+		d.behind[i] = min(d.behind[i], clock-millis) // the clock may have been set back since
 	}
 	d.seen = tx.Snapshot()
-	d.behind = min(d.behind, clock-recorded) // the clock may have been set back since
-	switch {
-	case recorded-clock > MaxDrift:
-		return (recorded - clock) / 1000
-	case d.behind > MaxDrift:
-		return -d.behind / 1000
+	switch ahead, behind := slices.Max(times[:])-clock, slices.Max(d.behind[:]); {
+	case ahead > MaxDrift:
+		return ahead / 1000
+	case behind > MaxDrift:
+		return -behind / 1000
 	}
 	return 0
 }

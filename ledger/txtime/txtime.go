@@ -7,7 +7,9 @@ import (
 	"strconv"
 
 	"concordat/ledger"
+	"concordat/ledger/cose"
 	"concordat/ledger/kv"
+	"concordat/ledger/receipt"
 )
 
 // Table has a row with the time of the newest transaction that asked for it, in decimal. CCF no
@@ -45,4 +47,15 @@ func parseRow(row []byte) int64 {
 		return 0
 	}
 	return millis
+}
+
+// Signed returns the time and the seqno of the newest signature that tx sees, or zeros.
+func Signed(tx *kv.Tx) (millis int64, seqno ledger.Seqno) {
+	row, _ := tx.Map(receipt.COSESignaturesTable).Peek(rowKey)
+	message, _ := receipt.ParseCOSERow(row) // after an error, ParseRoot fails too
+	signature, err := cose.ParseRoot(message)
+	if err != nil {
+		return 0, 0
+	}
+	return int64(min(signature.IssuedAt, Max/1000)) * 1000, signature.TxID.Seqno
 }

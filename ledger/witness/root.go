@@ -48,7 +48,7 @@ type Root struct {
 	ID       ledger.TxID   // of the signature transaction
 	Digest   ledger.Digest // the signed root, over everything before ID
 	Service  string        // id of the key that signed
-	SignedAt uint64        // seconds since the epoch, by the clock of the primary
+	SignedAt uint64        // seconds since the epoch
 	Member   string        // id of the member who saw it, "" if none signed
 	// Follower is the id of the certificate with which that member's follower signed, "" if the
 	// member did.

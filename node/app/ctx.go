@@ -111,12 +111,10 @@ func (c *Ctx) OnLocalCommit(f func(id ledger.TxID) error) { c.onLocalCommit = f 
 // Caller returns the authenticated caller, nil for endpoints without policies.
 func (c *Ctx) Caller() *Caller { return c.caller }
 
-// PeerCertificate returns the client's TLS certificate, nil if it has shown none. The client has
-// proved that it has the key; nothing else is verified, neither issuer nor dates. It is read-only.
-func (c *Ctx) PeerCertificate() *x509.Certificate {
-	cert, _ := c.fc.Session.PeerCertificate() // TLS refuses one that cannot be parsed
-	return cert
-}
+// PeerCertificate returns the client's TLS certificate, nil if it has shown none, or one whose key
+// members have revoked. The client has proved that it has the key; nothing else is verified,
+// neither issuer nor dates. It is read-only.
+func (c *Ctx) PeerCertificate() *x509.Certificate { return c.fc.PeerCertificate() }
 
 // Past returns the transaction that the request names, for an endpoint with the option Historical;
 // nil for others.

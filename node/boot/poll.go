@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"concordat/governance/tables"
 	"concordat/ledger/base/silence"
 	"concordat/ledger/keys"
+	"concordat/node/nodeapi"
 	"concordat/node/recovery/lineage"
 	"concordat/node/recovery/probe"
 )
@@ -60,17 +60,11 @@ func probeNode(ctx context.Context, address string) (*response, error) {
 // probeNetwork makes the answer of a node with another command.type. Only an open or newly founded
 // service counts there: its recoveries are for the members.
 func probeNetwork(ctx context.Context, address string) (*response, error) {
-	got, err := probe.Get(ctx, address, "/node/network")
+	got, err := probe.Get(ctx, address, nodeapi.NetworkPath)
 	if err != nil {
 		return nil, err
 	}
-	var network struct {
-		Status      tables.ServiceStatus `json:"service_status"`
-		Cert        string               `json:"service_certificate"`
-		Recoveries  uint64               `json:"recovery_count"`
-		Primary     string               `json:"primary_id"`
-		LacksQuorum bool                 `json:"lacks_quorum"`
-	}
+	var network nodeapi.Network
 	if err := json.Unmarshal(got.Body, &network); err != nil {
 		return nil, err
 	}
@@ -78,7 +72,7 @@ func probeNetwork(ctx context.Context, address string) (*response, error) {
 	r.Answer = Answer{Node: keys.CertKeyID(r.chain[0]), Phase: Joining}
 	if phase := statusPhases[network.Status]; phase == Open || phase == Founded {
 		r.Phase, r.Recoveries = phase, network.Recoveries
-		r.HasPrimary = network.Primary != "" && !network.LacksQuorum
+		r.HasPrimary = network.HasWorkingPrimary()
 		r.Service, r.ServiceCert = lineage.KeyOf(network.Cert), network.Cert
 	}
 	return r, nil

@@ -24,6 +24,8 @@ import (
 
 	"concordat/ledger/base/retry"
 	"concordat/ledger/base/silence"
+	"concordat/node/conditions"
+	"concordat/node/nodeapi"
 )
 
 // Config has what a Monitor needs.
@@ -116,6 +118,17 @@ func (w *Monitor) Run(ctx context.Context) {
 func (w *Monitor) RefusesWrites(frontend string) bool {
 	level := Level(w.service.Load())
 	return level >= Full || frontend == "app" && (level == Reserve || w.isBelowUsersFloor())
+}
+
+// Conditions is a conditions.Source.
+func (w *Monitor) Conditions() []nodeapi.Condition {
+	if Level(w.service.Load()) >= Reserve {
+		return conditions.If(true, "InsufficientStorage",
+			"refuses users' writes, since the disks of a majority are nearly full",
+			"have the operators make room")
+	}
+	return conditions.If(w.Status().State >= Reserve, "DiskFull",
+		"has no room on its disk for users' writes", "have its operator make room")
 }
 
 // Status returns the newest status.

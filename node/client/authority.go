@@ -10,8 +10,9 @@ import (
 	"concordat/ledger/keys"
 )
 
-// authorityView is a part of GET /node/network.
-type authorityView struct {
+// networkView is a part of nodeapi.Network, which would add governance to each client.
+type networkView struct {
+	Primary     string `json:"primary_id"`
 	Cert        string `json:"service_certificate"`
 	Authority   string `json:"ca_certificate"`
 	Endorsement string `json:"ca_endorsement"`
@@ -21,14 +22,14 @@ type authorityView struct {
 }
 
 // certifiedBy returns what an authority has certified by this answer, or nil.
-func (v *authorityView) certifiedBy(authority *x509.Certificate) *x509.Certificate {
+func (v *networkView) certifiedBy(authority *x509.Certificate) *x509.Certificate {
 	return keys.CertifiedService([]byte(v.Endorsement+v.Announced.Endorsement), authority)
 }
 
 // ServiceCertificate fetches the present certificate of the service, as PEM. Its key is that of a
 // certificate that the client trusts, or one that a trusted authority certified.
 func (c *Client) ServiceCertificate(ctx context.Context) ([]byte, error) {
-	var network authorityView
+	var network networkView
 	if err := c.GetJSON(ctx, "/node/network", &network); err != nil {
 		return nil, err
 	}
@@ -51,7 +52,7 @@ func (c *Client) ServiceCertificate(ctx context.Context) ([]byte, error) {
 // PEM; nil if there is none. While two authorities overlap it has both. It is as trustworthy as the
 // node that answers.
 func (c *Client) AuthorityCertificate(ctx context.Context) ([]byte, error) {
-	var network authorityView
+	var network networkView
 	if err := c.GetJSON(ctx, "/node/network", &network); err != nil {
 		return nil, err
 	}

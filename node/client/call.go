@@ -44,6 +44,7 @@ type call struct {
 	lastAttemptBy time.Time
 	pause         time.Duration // that the last attempt's answer asked for
 	skipsQueue    bool
+	failsFast     bool
 	// needsPerson: a failure was one that may last until somebody mends a certificate or the app.
 	needsPerson bool
 }
@@ -129,7 +130,7 @@ func (c *call) tryNodes(ctx context.Context) step {
 	defer cancel()
 	urls := *c.client.urls.Load()
 	at := int(c.client.preferred.Load()) % len(urls)
-	for {
+	for began, tried := time.Now(), 1; ; tried++ {
 		next := c.tryNode(ctx, urls[at]+c.path)
 		if next == stepRetry || next == stepGiveUp {
 			at = (at + 1) % len(urls)
@@ -137,6 +138,9 @@ func (c *call) tryNodes(ctx context.Context) step {
 		c.client.preferred.Store(int64(at))
 		if next != stepRetry && next != stepPoll {
 			return next
+		}
+		if c.failsFast && !c.inDoubt && tried >= len(urls) && time.Since(began) >= c.retryTimeout() {
+			return stepGiveUp
 		}
 		if c.persists && next == stepRetry && ctx.Err() == nil {
 			c.noteFailure()
@@ -149,6 +153,14 @@ func (c *call) tryNodes(ctx context.Context) step {
 		}
 		ctx = silence.Mute(ctx) // a series of refusals is no progress
 	}
+}
+
+// retryTimeout returns how long Do would retry after the call's last answer.
+func (c *call) retryTimeout() time.Duration {
+	if c.result == nil {
+		return c.client.retryTimeoutAfter(nil)
+	}
+	return c.client.retryTimeoutAfter(&c.result.Answer)
 }
 
 // tryNode makes the attempts that need no pause.

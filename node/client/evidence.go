@@ -81,9 +81,7 @@ func (c *Client) Holders(ctx context.Context) ([]*Evidence, error) {
 	// a node forwards requests to the primary on a connection that once needed it
 	own := c.withOwnConnections()
 	defer own.Close()
-	var network struct {
-		Primary string `json:"primary_id"`
-	}
+	var network networkView
 	if err := own.GetJSON(ctx, "/node/network", &network); err != nil {
 		return nil, err
 	}
@@ -211,9 +209,7 @@ func ServiceOf(ctx context.Context, url string) ([]byte, error) {
 	if err := c.parseAndAddURL(url); err != nil {
 		return nil, err
 	}
-	var response struct {
-		Cert string `json:"service_certificate"`
-	}
+	var response networkView
 	if err := c.GetJSON(ctx, "/node/network", &response); err != nil {
 		return nil, err
 	}

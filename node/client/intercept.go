@@ -8,7 +8,7 @@ func (c *Client) Intercept(see func(*http.Response)) *Client {
 	one := c.At((*c.urls.Load())[0])
 	one.urls.Store(c.urls.Load())
 	one.preferred.Store(c.preferred.Load())
-	one.retryTimeout = c.retryTimeout
+	one.retryTimeout, one.busyTimeout = c.retryTimeout, c.busyTimeout
 	one.http = new(*c.http)
 	one.http.Transport = interceptor{c.http.Transport, see}
 	return one

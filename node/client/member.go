@@ -87,10 +87,14 @@ var ErrNoProposal = fmt.Errorf("the service knows no such proposal")
 
 // Propose submits a proposal, the JSON text of {"actions":[...]}. Members agree on time by what
 // they sign. If the clocks of others are ahead, Propose signs the proposal again with their time.
+// The error has ErrUnknown if a node says that it does not know what became of the proposal.
 func (c *Client) Propose(ctx context.Context, m *Member, text []byte) (*Proposal, error) {
 	at := time.Now()
 	for attempt := 1; ; attempt++ {
 		a, err := c.sendSignedAt(ctx, m, ProposeSigning(text), at)
+		if a != nil && a.IsInDoubt() {
+			return nil, fmt.Errorf("%w: %w", ErrUnknown, err)
+		}
 		earliest, tooOld := parseEarliestProposalTime(err)
 		if !tooOld || attempt == maxSignAttempts || earliest.After(time.Now().Add(maxClockSkew)) {
 			return parseProposalResponse(a, err)

@@ -3,6 +3,7 @@
 package client
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"strconv"
@@ -43,6 +44,7 @@ type callState struct {
 	stale          bool   // a read need not be linearizable
 	key            string // "" for a read, and once it is dropped
 	ownKey         bool   // the program chose it
+	offeredKey     string // is sent also after key was dropped
 	inDoubt        bool   // an attempt may have written
 	persists       bool   // a read of an iterator also retries the refusals that pass
 	fetchesReceipt bool   // a read waits for a node that lacks the transaction
@@ -61,9 +63,11 @@ func (s *callState) setHeaders(h http.Header) {
 		h.Set(limitHeader, headLimit)
 	}
 	delete(h, keyHeader)
+	if key := cmp.Or(s.key, s.offeredKey); key != "" {
+		h[keyHeader] = []string{key}
+	}
 	switch {
 	case s.key != "":
-		h[keyHeader] = []string{s.key}
 		h.Set(waitHeader, wait+";idempotent")
 	case s.writes || s.proof:
 		h.Set(waitHeader, wait)

@@ -59,10 +59,7 @@ func (c *Client) send(ctx context.Context, r *request) (*Answer, error) {
 	backoff := retry.Backoff{Min: initialBackoff, Max: maxBackoff}
 	for {
 		a, retryable, err := c.tryEachNode(ctx, r)
-		delay, timeout := backoff.Next()+retryAfter(a), c.retryTimeout
-		if isBusy(a) {
-			timeout = max(timeout, c.busyTimeout)
-		}
+		delay, timeout := backoff.Next()+retryAfter(a), c.retryTimeoutAfter(a)
 		if !retryable || ctx.Err() != nil || time.Since(began)+delay >= timeout {
 			return a, err
 		}
@@ -71,6 +68,14 @@ func (c *Client) send(ctx context.Context, r *request) (*Answer, error) {
 		}
 		ctx = silence.Mute(ctx) // a series of refusals is no progress
 	}
+}
+
+// retryTimeoutAfter returns how long a request with this response, or with none, may be repeated.
+func (c *Client) retryTimeoutAfter(a *Answer) time.Duration {
+	if isBusy(a) {
+		return max(c.retryTimeout, c.busyTimeout)
+	}
+	return c.retryTimeout
 }
 
 // maxRetryAfterSeconds bounds the pause that a response can ask for.
@@ -166,6 +171,14 @@ func isPassingRefusal(a *Answer) bool {
 		return false
 	}
 	return a.Status == http.StatusServiceUnavailable || e.Code == "SessionConsistencyLost"
+}
+
+// IsInDoubt reports whether a response asks for a retry by its status, although the request may have
+// taken effect.
+func (a *Answer) IsInDoubt() bool {
+	return (a.Status == http.StatusServiceUnavailable || a.Status == http.StatusGatewayTimeout) &&
+		a.Header.Get(executedHeader) != "no" && a.Header.Get(WroteHeader) != "no" &&
+		!isPassingRefusal(a)
 }
 
 // notExecutedCodes stand in for the header with CCF and with releases that do not send it. The list

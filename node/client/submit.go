@@ -19,6 +19,16 @@ func WithKey(key string) CallOption {
 	return func(c *call) { c.key, c.ownKey = key, true }
 }
 
+// OfferKey is WithKey for an endpoint that may not honour keys. The write then runs all the same,
+// and is not repeated: CallError.Key is "".
+func OfferKey(key string) CallOption {
+	return func(c *call) { c.key, c.offeredKey = key, key }
+}
+
+// FailFast retries a request that certainly did not run only as long as Do would, so that a person
+// soon learns of a wrong address. A write that may have run is retried as usual.
+func FailFast() CallOption { return func(c *call) { c.failsFast = true } }
+
 // WithHeader sets a header of the request.
 func WithHeader(name, value string) CallOption {
 	if strings.EqualFold(name, keyHeader) {
@@ -80,7 +90,7 @@ func (c *call) validate() error {
 		return errors.New("begin the path with a slash, and escape # and blanks in it")
 	case c.writes && (c.isIdempotent() || c.method == "" || c.method == http.MethodTrace):
 		return fmt.Errorf("%q is no method for a write: use Read", c.method)
-	case c.ownKey && (!c.writes || c.key == "" || hasControl(c.key)):
+	case (c.ownKey || c.offeredKey != "") && (!c.writes || c.key == "" || hasControl(c.key)):
 		return errors.New("an idempotency key is a line of text, and only for a write")
 	case c.header["X-Idempotency-Key"] != nil:
 		return errors.New("the service ignores X-Idempotency-Key: use WithKey")

@@ -9,16 +9,20 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
+	"concordat/node/conditions"
+	"concordat/node/nodeapi"
 )
 
 // ExpiryMonitor warns of certificates that expire soon. While this node is the primary, it renews
 // them if members voted a rule for that. A node whose certificate has expired goes on serving.
 type ExpiryMonitor struct {
-	cfg       *Config
-	nodes     *Nodes
-	list      atomic.Pointer[[]certs.Certificate] // those that are watched
-	wake      chan struct{}
-	lastError string // why the last renewal failed; owned by WatchCertificates
+	cfg   *Config
+	nodes *Nodes
+	list  atomic.Pointer[[]certs.Certificate] // those that are watched
+	// lacksCallers is set while the certificates of all callers have expired.
+	lacksCallers atomic.Bool
+	wake         chan struct{}
+	lastError    string // why the last renewal failed; owned by WatchCertificates
 }
 
 // expiryCheckInterval is the time between two checks of the certificates.
@@ -66,6 +70,7 @@ func (e *ExpiryMonitor) listCertificates() (list []certs.Certificate) {
 	if r != nil {
 		tx := e.nodes.state.Begin()
 		list = certs.ListWatched(tx, e.nodes.selfID(), r.CanReplicate())
+		e.lacksCallers.Store(certs.HaveAllCallersExpired(tx, e.cfg.Now()))
 		tx.Release()
 	}
 	if pem := e.cfg.SelfSigned(); pem != "" {
@@ -104,4 +109,11 @@ func (e *ExpiryMonitor) Certificates() []certs.Certificate {
 		return *list
 	}
 	return nil
+}
+
+// CallerConditions is a conditions.Source.
+func (e *ExpiryMonitor) CallerConditions() []nodeapi.Condition {
+	return conditions.If(e.lacksCallers.Load(), "CallersExpired",
+		"refuses all users, since their certificates have expired",
+		"propose renew_user, remove_user or set_organisation_authority")
 }

@@ -21,6 +21,9 @@ func (c *Channels) LacksQuorum() bool {
 	return r != nil && r.Health().LacksQuorum
 }
 
+// HasWorkingPrimary reports whether the service lives, as far as this node knows.
+func (c *Cluster) HasWorkingPrimary() bool { return !c.IsIsolated() && !c.LacksQuorum() }
+
 // IsStuck reports whether this node is among the causes of that.
 func (c *Channels) IsStuck() bool {
 	return c.LacksQuorum() && c.cfg.Ledger().Health().Own.Stall.IsLocal()

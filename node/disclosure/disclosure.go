@@ -19,6 +19,7 @@ import (
 	"concordat/ledger/disclosure"
 	"concordat/ledger/refusal"
 	"concordat/node/http/frontend"
+	"concordat/node/timeline"
 )
 
 const (
@@ -34,7 +35,8 @@ const (
 
 // Config has what the endpoints need.
 type Config struct {
-	Ledger Ledger
+	Ledger   Ledger
+	Timeline *timeline.Timeline
 	// AnyCert admits the holder of any valid certificate.
 	AnyCert frontend.Policy
 	// Program names this node's code in proofs.
@@ -110,6 +112,7 @@ func (h *handlers) servePage(c *frontend.Context) error {
 	}
 	page, kept := c.Kept.(*disclosure.Page) // by a run that ended in a conflict
 	if !kept || page.Scope != scope {
+		h.Timeline.Load(c.Tx())
 		if page, err = h.readPage(c.Ctx, scope, &request); err != nil {
 			return h.explainScanError(err)
 		}
@@ -168,7 +171,7 @@ func (h *handlers) readPage(ctx context.Context, scope disclosure.Scope,
 	scanning, stop := context.WithTimeout(ctx, scanDuration)
 	defer stop()
 	s := scanner{
-		ledger: h.Ledger, random: h.Random, maxBytes: pageBytes,
+		ledger: h.Ledger, timeline: h.Timeline, random: h.Random, maxBytes: pageBytes,
 		isLate: func() bool { return scanning.Err() != nil },
 	}
 	return s.readPage(ctx, scope, request)

@@ -13,6 +13,8 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/disclosure"
 	"concordat/ledger/receipt"
+	"concordat/ledger/txtime"
+	"concordat/node/timeline"
 )
 
 // rowOverhead is about what the line of a row has beside its key and value, in bytes.
@@ -38,21 +40,28 @@ func (e *unreadableError) Error() string {
 }
 
 // scanner fills one page. A transaction gets its time from the next signature, so the rows of a
-// segment are pending until that is read. Clocks can go back, so no segment is skipped unread.
+// segment are pending until that is read. It skips only within a run of the timeline.
 //
 // Invariant: the page is true up to page.Next, and depends on no row outside the period.
 type scanner struct {
-	ledger Ledger
-	random io.Reader
+	ledger   Ledger
+	timeline *timeline.Timeline
+	random   io.Reader
 	// maxBytes is about the size of a full page. Once isLate, it ends at the next signature.
 	maxBytes int
 	isLate   func() bool
 
 	page disclosure.Page
 	// unread is the first seqno that was not visited.
-	unread  ledger.Seqno
-	pending pendingRows
-	err     error // that ended the visits
+	unread   ledger.Seqno
+	pending  pendingRows
+	err      error // that ended the visits
+	segments txtime.SegmentReader
+	// wantsSkip has ended the visits. The last search went up to searched, from before the period or
+	// from after it.
+	wantsSkip      bool
+	searched       ledger.Seqno
+	searchedBefore bool
 }
 
 // pendingRows are the rows of a segment whose time is not known yet.
@@ -75,9 +84,14 @@ func (s *scanner) readPage(ctx context.Context, scope disclosure.Scope,
 	if err := s.readPrevious(ctx, request.Previous); err != nil {
 		return nil, err
 	}
+	p.Steps, s.segments.Previous = []txtime.Step{}, p.Previous.SignedAt
 	for {
+		s.wantsSkip = false
 		err := s.ledger.Scan(ctx, s.unread, committed, s.visitEntry)
 		switch {
+		case s.wantsSkip:
+			s.skipOutsidePeriod(ctx)
+			continue
 		case err == nil || p.Next != start: // the next page begins with the fault
 			return p, s.err
 		case s.unread <= lost:
@@ -124,7 +138,8 @@ func (s *scanner) visitEntry(id ledger.TxID, writes ledger.WriteSet) bool {
 	if changes, ok := writes.Map(s.page.Table); ok && s.pending.overflow.Seqno == 0 {
 		s.collectRows(id, &changes)
 	}
-	if !receipt.IsSignature(writes) {
+	segment, ends := s.segments.Add(id.Seqno, writes)
+	if !ends {
 		return true
 	}
 	var signature disclosure.Signature
@@ -134,7 +149,15 @@ func (s *scanner) visitEntry(id ledger.TxID, writes ledger.WriteSet) bool {
 	if signature.SignedAt.IsZero() {
 		return s.endUndatedSegment(signature) && !s.isLate()
 	}
-	return s.endSegment(signature) && !s.isLate()
+	s.timeline.Observe(segment)
+	if segment.Step != nil {
+		s.page.Steps = txtime.AppendStep(s.page.Steps, *segment.Step)
+	}
+	if !s.endSegment(signature) || s.isLate() {
+		return false
+	}
+	s.wantsSkip = s.maySkip()
+	return !s.wantsSkip
 }
 
 func (s *scanner) collectRows(id ledger.TxID, changes *ledger.MapWrites) {

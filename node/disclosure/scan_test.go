@@ -2,6 +2,7 @@ package disclosure
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	cryptorand "crypto/rand"
 	"errors"
@@ -15,6 +16,8 @@ import (
 	"concordat/ledger/cose"
 	"concordat/ledger/disclosure"
 	"concordat/ledger/receipt"
+	"concordat/ledger/txtime"
+	"concordat/node/timeline"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/notary"
 )
@@ -24,8 +27,10 @@ var scope = disclosure.Scope{Table: "t", From: time.Unix(2, 0), To: time.Unix(4,
 
 // memoryLedger has nil for an entry that cannot be read.
 type memoryLedger struct {
-	entries []ledger.WriteSet
-	lost    ledger.Seqno
+	entries  []ledger.WriteSet
+	lost     ledger.Seqno
+	timeline *timeline.Timeline // nil for one that knows nothing
+	reads    int
 }
 
 func (l *memoryLedger) Bounds() (lost, committed ledger.Seqno) {
@@ -38,6 +43,7 @@ func (l *memoryLedger) Scan(_ context.Context, first, last ledger.Seqno,
 		if l.entries[s-1] == nil {
 			return errors.New("no such file")
 		}
+		l.reads++
 		if !f(ledger.TxID{View: 2, Seqno: s}, l.entries[s-1]) {
 			break
 		}
@@ -93,18 +99,20 @@ func randomLedger(r *rand.Rand, signatures []ledger.WriteSet) (*memoryLedger, []
 type readResult struct {
 	rows   []disclosure.Row
 	gaps   []disclosure.Gap
+	steps  []txtime.Step
 	bodies []byte
 	err    error
 }
 
 // readAll is the same for the same seed, even in its salts.
-func readAll(t *testing.T, l Ledger, seed uint64, allowGaps bool) readResult {
+func readAll(t *testing.T, l *memoryLedger, seed uint64, allowGaps bool) readResult {
 	r, result := rand.New(rand.NewPCG(seed, 1)), readResult{rows: []disclosure.Row{}}
 	request := disclosure.Request{Start: disclosure.Position{Seqno: 1}, AllowGaps: allowGaps}
 	for range 1000 {
 		s := scanner{
 			ledger: l, random: rand.NewChaCha8([32]byte{}), maxBytes: 1 + r.IntN(2000),
-			isLate: func() bool { return r.IntN(4) == 0 },
+			isLate:   func() bool { return r.IntN(4) == 0 },
+			timeline: cmp.Or(l.timeline, new(timeline.Timeline)),
 		}
 		p, err := s.readPage(t.Context(), scope, &request)
 		if result.err = err; err != nil {
@@ -126,6 +134,7 @@ func readAll(t *testing.T, l Ledger, seed uint64, allowGaps bool) readResult {
 		if p.Gap != nil {
 			result.gaps = append(result.gaps, *p.Gap)
 		}
+		result.steps = append(result.steps, p.Steps...)
 		if p.IsLast() {
 			return result
 		}

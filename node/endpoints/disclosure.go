@@ -9,7 +9,8 @@ import (
 func disclosureEndpoints(c *Config, anyCert frontend.Policy) []frontend.Endpoint {
 	isDiskFull := c.Frontend.DiskFull
 	return disclosure.Endpoints(disclosure.Config{
-		Ledger: c.History, AnyCert: anyCert, Program: c.Program, IsOpen: c.AppOpen,
+		Ledger: c.History, Timeline: c.Timeline, AnyCert: anyCert,
+		Program: c.Program, IsOpen: c.AppOpen,
 		IsDiskFull: func() bool { return isDiskFull != nil && isDiskFull("app") },
 		Random:     c.Random, Now: c.Now, Log: c.Log,
 	})

@@ -40,9 +40,13 @@ import (
 	"concordat/node/keyrings"
 	"concordat/node/recovery/readiness"
 
+	"concordat/governance/revoked"
+	"concordat/node/conditions"
 	"concordat/node/metrics"
 	"concordat/node/models"
+	"concordat/node/nodeapi"
 	"concordat/node/scheduler"
+	"concordat/node/timeline"
 )
 
 // LedgerMetrics has what consensus and the disk took.
@@ -62,7 +66,7 @@ type Node interface {
 
 // Config has what the endpoints need.
 type Config struct {
-	// Frontend is complete except for the actors and the limit of transactions.
+	// Frontend is complete except for the actors, CheckKey and the limit of transactions.
 	Frontend      frontend.Config
 	Node          Node
 	Cluster       *cluster.Cluster
@@ -70,6 +74,7 @@ type Config struct {
 	Verifiers     attest.Registry // for the evidence of joining nodes, and for scripts
 	History       *history.Cache
 	Index         *index.Index
+	Timeline      *timeline.Timeline
 	Files         *operator.FileStore
 	Version       string // of the program
 	LedgerMetrics *LedgerMetrics
@@ -168,6 +173,7 @@ func New(c Config) (*Set, error) {
 	s.compiled = native.NewCompiled(application.Endpoints, c.Log)
 	if err == nil {
 		c.Frontend.MaxTransaction = c.Settings.Ledger.MaxTransaction.Bytes
+		c.Frontend.CheckKey = new(revoked.Cache).Check
 		c.Frontend.Actors = s.buildActors(&c, application)
 		s.Frontend, err = frontend.New(c.Frontend)
 	}
@@ -181,6 +187,18 @@ func New(c Config) (*Set, error) {
 // Models returns the sealed files of models, for other nodes.
 func (s *Set) Models() cluster.Models { return s.models }
 
+// AppConditions is a conditions.Source for the application that members have voted in.
+func (s *Set) AppConditions() []nodeapi.Condition {
+	part := s.app.BrokenPart()
+	if i := s.builtin.cached.Load(); i.row != nil {
+		if part = ""; i.err != nil {
+			part = "the built-in app"
+		}
+	}
+	return conditions.If(part != "", "AppNotLoaded", "cannot load "+part,
+		"upgrade the node if it is older, or else vote for another app, as with `concordat app deploy --previous`")
+}
+
 // Close ends the JavaScript interpreters.
 func (s *Set) Close() { s.apps.Close() }
 
@@ -192,7 +210,8 @@ func (s *Set) RegisterHooks(state *kv.Store) {
 	s.Scheduler.RegisterHooks(state)
 	s.RegisterEventHooks(state, tables.UsersCerts, tables.UsersOverlaps, tables.MembersCerts,
 		tables.JWTKeysTable)
-	s.WakeReadersOnChange(state, tables.OrgAuthoritiesTable, tables.RevocationsTable)
+	s.WakeReadersOnChange(state, tables.OrgAuthoritiesTable, tables.RevocationsTable,
+		tables.FormerMembersTable)
 	s.builtin.registerHooks(state)
 	state.OnCommit(tables.EndpointsTable, func(ledger.TxID, ledger.MapWrites) {
 		s.app.NotifyDeployed()
@@ -289,7 +308,7 @@ func (s *Set) buildActors(c *Config, application frontend.Actor) []frontend.Acto
 		Node: c.Node, Historical: c.History, Index: c.Index,
 		Version: "ccf-7.0.0-concordat-" + c.Version, JSVersion: api.EngineVersion,
 		UnconfinedEngine: runtime.Form() == runtime.PlainForm,
-		JWTKeys:          s.TokenKeys,
+		JWTKeys:          s.TokenKeys, Conditions: c.Frontend.Conditions,
 		Joins: &membership.JoinHandler{
 			Evidence: c.Verifiers, Rand: c.Random, OnPending: c.Cluster.MarkSeen,
 			IsRunning: c.Cluster.IsRunning, Reach: c.Cluster.Reach, DialError: c.Cluster.DialError,
@@ -299,7 +318,7 @@ func (s *Set) buildActors(c *Config, application frontend.Actor) []frontend.Acto
 			Node: c.Node, Version: c.Version, Snapshots: c.Files.Snapshots, TokenKeys: s.TokenKeys,
 			Ledger: c.LedgerMetrics, Scripts: &s.scripts, Proposals: s.proposals.CountOpen,
 			Budget: c.Frontend.Budget, Scheduler: s.Scheduler, Log: c.Log,
-			Keyring: c.Keyring.LocalStatus,
+			Keyring: c.Keyring.LocalStatus, Conditions: c.Frontend.Conditions,
 		}).ServeMetrics,
 		History: s.recorder.ServeHistory, Time: s.Scheduler.ServeReport,
 	}

@@ -88,16 +88,31 @@ var errNoSignature = errors.New("it is no committed signature transaction")
 
 // SignedAt returns when a signature transaction was made, in seconds since 1970.
 func (c *Cache) SignedAt(ctx context.Context, seqno ledger.Seqno) (uint64, error) {
-	if seqno > c.cfg.Committed().Seqno {
+	signature, err := c.fetchCoveringRoot(ctx, seqno)
+	if err == nil && signature.TxID.Seqno != seqno {
 		return 0, errNoSignature
+	}
+	return signature.IssuedAt, err
+}
+
+// CommittedAt is SignedAt for the first signature at or after any committed transaction.
+func (c *Cache) CommittedAt(ctx context.Context, seqno ledger.Seqno) (uint64, error) {
+	signature, err := c.fetchCoveringRoot(ctx, seqno)
+	return signature.IssuedAt, err
+}
+
+func (c *Cache) fetchCoveringRoot(ctx context.Context, seqno ledger.Seqno) (h cose.RootHeader,
+	err error) {
+	if seqno > c.cfg.Committed().Seqno {
+		return h, errNoSignature
 	}
 	t, err := c.Fetch(ctx, seqno)
 	if err != nil {
-		return 0, err
+		return h, err
 	}
 	root, err := cose.ParseRoot(t.Cover.COSE)
-	if err != nil || !t.IsSig {
-		return 0, errNoSignature
+	if err != nil {
+		return h, errNoSignature
 	}
-	return root.IssuedAt, nil
+	return root.RootHeader, nil
 }

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -38,7 +39,8 @@ type Clock struct {
 
 	surveying sync.Mutex
 	last      atomic.Pointer[survey]
-	drift     atomic.Int64 // in seconds
+	lastGood  atomic.Pointer[survey] // the last that did not fail
+	drift     atomic.Int64           // in seconds
 }
 
 // Reading is what a node tells about its clock.
@@ -55,16 +57,29 @@ func (c *Clock) Reading() Reading {
 	return Reading{c.Local().UnixMilli(), c.drift.Load(), c.NodeID}
 }
 
-// survey is one instant by the node's clock and by the majority's. agreed is 0 after a failure.
-type survey struct{ local, agreed int64 }
+// survey is one instant by the node's clock and by the majority's.
+type survey struct {
+	local, agreed int64 // agreed is 0 after a failure
+	// isShared is set if a majority of several voters is close to agreed. confirmed is the latest
+	// time of such a survey, this one or an earlier one.
+	isShared  bool
+	confirmed int64
+	// lacksClocks is set if a majority has responded, but too few are of a release that tells.
+	lacksClocks bool
+}
+
+// reaches reports whether a reading of the node's clock is close enough to the survey.
+func (s *survey) reaches(local time.Time) bool {
+	return s != nil && local.UnixMilli()-s.local > -maxSkewMillis &&
+		local.UnixMilli()-s.local < surveyLifetimeMillis
+}
 
 // timeAt returns the time for a reading of the node's clock, if the survey reaches so far.
 func (s *survey) timeAt(local time.Time) (now time.Time, ok bool) {
-	if s == nil || s.agreed == 0 {
+	if !s.reaches(local) || s.agreed == 0 {
 		return now, false
 	}
-	age := local.UnixMilli() - s.local
-	return time.UnixMilli(s.agreed + age), age > -maxSkewMillis && age < surveyLifetimeMillis
+	return time.UnixMilli(s.agreed + local.UnixMilli() - s.local), true
 }
 
 var errNoMajority = errors.New("no majority of the voters has told its clock")
@@ -78,7 +93,7 @@ func (c *Clock) Now() (time.Time, error) {
 	c.surveying.Lock()
 	defer c.surveying.Unlock()
 	if c.last.Load() == last { // else those who waited share the result, also a failure
-		c.last.Store(c.surveyVoters())
+		c.refresh()
 	}
 	if now, ok := c.last.Load().timeAt(c.Local()); ok {
 		return now, nil
@@ -86,23 +101,40 @@ func (c *Clock) Now() (time.Time, error) {
 	return time.Time{}, errNoMajority
 }
 
+// refresh makes a survey. The caller holds c.surveying.
+func (c *Clock) refresh() {
+	s, before := c.surveyVoters(), cmp.Or(c.lastGood.Load(), &survey{})
+	if s.agreed != 0 {
+		if s.confirmed = before.confirmed; s.isShared {
+			s.confirmed = max(s.confirmed, s.agreed)
+		}
+		c.lastGood.Store(s)
+		if s.local != s.agreed && before.local == before.agreed {
+			c.Log.Warn("this node's clock differs from the majority's, which transactions get: check the nodes' clocks",
+				"ahead_seconds", (s.local-s.agreed)/1000)
+		}
+	}
+	c.last.Store(s)
+}
+
 func (c *Clock) surveyVoters() *survey {
 	s := &survey{local: c.Local().UnixMilli()}
 	readings := c.fetchReadings()
 	var clocks []int64
-	for left, settled := cap(readings), false; left > 0 && !settled; left-- {
-		if r := <-readings; r.Clock > 0 {
+	majority, responses, settled := cap(readings)/2+1, 0, false
+	for left := cap(readings); left > 0 && !settled; left-- {
+		r := <-readings
+		if r.NodeID != "" {
+			responses++
+		}
+		if r.Clock > 0 {
 			clocks = append(clocks, r.Clock)
-			s.agreed, settled = majorityClock(clocks, cap(readings)/2+1)
+			s.agreed, settled = majorityClock(clocks, majority)
 		}
 	}
-	switch skew := s.local - s.agreed; {
-	case s.agreed == 0:
-	case max(skew, -skew) <= maxSkewMillis:
+	s.isShared, s.lacksClocks = settled && majority > 1, s.agreed == 0 && responses >= majority
+	if skew := s.local - s.agreed; s.agreed != 0 && max(skew, -skew) <= maxSkewMillis {
 		s.agreed = s.local
-	default:
-		c.Log.Warn("this node's clock differs from the majority's, which transactions get: check the nodes' clocks",
-			"ahead_seconds", skew/1000)
 	}
 	return s
 }

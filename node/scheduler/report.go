@@ -16,7 +16,7 @@ import (
 // or body.
 type Report struct {
 	Jobs JobsReport `json:"jobs"`
-	// Nodes are the voters that told their clocks. They are asked only if the ledger has a time.
+	// Nodes are the voters that told their clocks.
 	Nodes []Reading `json:"nodes,omitempty"`
 	// Recorded is the ledger's newest time in milliseconds since 1970, 0 if it has none.
 	Recorded int64 `json:"recorded"`
@@ -55,7 +55,7 @@ type reportCache struct {
 
 // ServeReport responds with a Report.
 func (s *Scheduler) ServeReport(c *frontend.Context) error {
-	if !s.timed.Load() || !s.IsOpen() {
+	if !s.IsOpen() {
 		return c.JSON(Report{})
 	}
 	nodes := s.pollNodes() // before the transaction opens

@@ -1,9 +1,9 @@
 // Package scheduler keeps the time of a node, and runs the application's jobs when they are due
 // (DESIGN.md).
 //
-// Goroutines: Scheduler.Run has one for each table of jobs, one that plans the recurring ones, and
-// one that watches the ledger's time. A survey of clocks has one for each other voter, until it is
-// silent for surveyTimeout.
+// Goroutines: Scheduler.Run has one for each table of jobs, one that plans the recurring ones, one
+// that surveys the clocks, and one that watches the ledger's time. A survey has one for each other
+// voter, until it is silent for surveyTimeout.
 package scheduler
 
 import (
@@ -106,7 +106,7 @@ func (s *Scheduler) Wake() {
 	}
 }
 
-// openPollInterval is how often a node whose ledger has a time checks whether the service is open.
+// openPollInterval is how often a node checks whether the service is open.
 const openPollInterval = 100 * time.Millisecond
 
 // Run works until ctx ends. The lanes sleep until the ledger has a time: no job is without one.
@@ -114,19 +114,31 @@ func (s *Scheduler) Run(ctx context.Context, runner Runner) {
 	var workers sync.WaitGroup
 	defer workers.Wait()
 	workers.Go(func() { s.runPlanner(ctx, runner) })
+	if !await(ctx, func() bool { return s.Ledger() != nil }) {
+		return
+	}
+	workers.Go(func() { s.Clock.keepSurveying(ctx) })
+	if !await(ctx, s.IsOpen) {
+		return
+	}
+	workers.Go(func() { s.Clock.watchDrift(ctx, s.Ledger()) })
 	select {
 	case <-s.firstTime:
 	case <-ctx.Done():
 		return
 	}
-	for !s.IsOpen() {
-		if retry.Sleep(ctx, openPollInterval) != nil {
-			return
-		}
-	}
 	for i := range s.lanes {
 		s.lanes[i].runner = runner
 		workers.Go(func() { s.lanes[i].run(ctx) })
 	}
-	s.Clock.watchDrift(ctx, s.Ledger())
+}
+
+// await polls until something holds, and returns false if ctx ends first.
+func await(ctx context.Context, holds func() bool) bool {
+	for !holds() {
+		if retry.Sleep(ctx, openPollInterval) != nil {
+			return false
+		}
+	}
+	return true
 }

@@ -16,15 +16,16 @@ type BackupSnapshot struct {
 	FromArchive bool `json:"from_archive"`
 }
 
-// Backup remembers what a backup says of its newest snapshot. Nothing proves that, so it serves
-// only for monitoring. It is safe for concurrent use.
+// Backup remembers what a backup says of its end and its newest snapshot. Nothing proves that, so
+// it serves only for monitoring. It is safe for concurrent use.
 type Backup struct {
-	// SignedAt is history.Cache.SignedAt.
-	SignedAt func(context.Context, ledger.Seqno) (uint64, error)
+	// SignedAt and CommittedAt are those of history.Cache.
+	SignedAt, CommittedAt func(context.Context, ledger.Seqno) (uint64, error)
 
 	mu     sync.Mutex
 	newest BackupSnapshot
 	known  bool
+	end    BackupEnd
 }
 
 // Observe records a snapshot. The archive has the last word. Otherwise the newest counts, because

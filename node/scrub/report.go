@@ -49,4 +49,5 @@ type Report struct {
 	IndexHoles [][2]ledger.Seqno `json:"index_holes,omitempty"`
 	IndexLag   uint64            `json:"index_lag"`
 	Backup     *BackupSnapshot   `json:"backup_snapshot,omitempty"` // nil if it is not known
+	BackupEnd  *BackupEnd        `json:"backup_end,omitempty"`
 }

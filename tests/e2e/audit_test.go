@@ -56,12 +56,14 @@ concordat follow ledger --service-cert service_cert.pem --to copy --allow virtua
   --once --uncommitted --feed - --kind governance | grep -o '"the constitution was[^"]*"'
 grep -q $(concordat app digest ../../js-apps/banking) march.html && echo "the report names the app"
 grep -q $(openssl dgst -sha256 -r rules.js | cut -c1-64) march.html && echo "and the rules"
+concordat ledger verify ../sandbox_0/ledger --service-cert service_cert.pem --allow virtual --report now.html
+jq -c '.grants[] | [.reader_name, .reads[].table]' now.json
 ID=$(concordat gov new set_user_data --user user1_cert.pem --data role=auditor --vote \
   --member-cert member0_cert.pem --member-key member0_privk.pem --output id)
 concordat gov vote $ID --member-cert member1_cert.pem --member-key member1_privk.pem
 concordat call /app/audit/transfers --as user1 |
   jq -r '.transfers | group_by(.from)[] | "\(.[0].from)|\(map(.amount) | add)"' > sums.txt
-sqlite3 audit.db 'select value_from, sum(value_amount) from transfers group by 1 order by 1' |
+sqlite3 audit.db "select fields->>'from', sum(fields->>'amount') from transfers group by 1 order by 1" |
   diff - sums.txt && echo "the sums of each payer equal the app's"
 concordat ledger show ../sandbox_0/ledger --table public:ccf.internal.concordat.disclosure_reads --values
 `
@@ -78,6 +80,6 @@ func TestAuditManual(t *testing.T) {
 		"the ledger is valid", "the ledger is NOT valid", "exit code 4", "exit code 4",
 		"DISCREPANCY: it signs root", "exit code 4", `"state":"Accepted"`,
 		"opened with the recovered ledger secrets", "the constitution was changed by 2 of 3 votes",
-		"the report names the app", "and the rules",
+		"the report names the app", "and the rules", `["auditor","bank.transfers","bank.lines"]`,
 		"the sums of each payer equal the app's", `"table":"bank.lines"`)
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"concordat/tests/fixture"
 )
 
 func TestStallsRaiseOneAlert(t *testing.T) {
@@ -32,11 +34,25 @@ func TestStallsRaiseOneAlert(t *testing.T) {
 			database{own: of(9), seen: of(9), "concordat_node_owner/owner/bob/host/g": of(1)},
 			[]string{stuck, peerStuck},
 		},
+		"a condition": {
+			database{"concordat_node_condition/code/DiskFull": of(1)},
+			[]string{"ConcordatNodeRefusesWork ledger"},
+		},
 		"commits in time": {commits(6), nil},
 		"late commits":    {commits(7), []string{"ConcordatCommitsLate ledger"}},
 	} {
 		if got := activeAlerts(t, c.series, time.Unix(now*60, 0)); !slices.Equal(got, c.want) {
 			t.Errorf("%s: the alerts are %q, want %q", name, got, c.want)
 		}
+	}
+}
+
+func TestABackupThatLacksAnOldCommitRaisesAnAlert(t *testing.T) {
+	const now = 3 * 24 * 60 // minutes
+	for committed, want := range map[int][]string{9: nil, 11: {"ConcordatBackupLacksCommits ledger"}} {
+		fixture.SlicesEqual(t, activeAlerts(t, database{
+			"concordat_backup_last_seqno":      {{"ledger", 60, 9}}, // until its node restarted
+			"concordat_ledger_committed_seqno": {{"ledger", now, committed}},
+		}, time.Unix(now*60, 0)), want)
 	}
 }

@@ -240,7 +240,7 @@ func (c *consortium) upgradePackages() {
 	c.awaitHealth()
 	c.runLine(c.alice, blocksOf(c.t, "UPGRADE.md", "### End the trial")[0].Script)
 	c.runLine(c.bob, "concordat gov vote ID")
-	c.alice.await("concordat upgrade plan | grep 'The upgrade is complete.'")
+	c.alice.await("concordat upgrade plan | grep 'No other code may join.'")
 }
 
 // removePackage checks that a removal stops the units, and leaves all that they need.

@@ -9,8 +9,11 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"syscall"
 )
 
@@ -25,6 +28,8 @@ type Options struct {
 	TempPattern string
 	// Mode replaces 0600, whatever the umask. It must be 0 under EGo, which cannot change modes.
 	Mode os.FileMode
+	// UsesUmask takes the umask from Mode, as os.WriteFile does.
+	UsesUmask bool
 	// KeepExisting leaves an existing target as it is, without an error: the first of several
 	// writers wins. It needs a file system with hard links.
 	KeepExisting bool
@@ -36,8 +41,8 @@ type Options struct {
 // one if only the sync of the folder failed.
 func Write(path string, content io.Reader, o Options) error {
 	dir := filepath.Dir(path)
-	temp, err := os.CreateTemp(cmp.Or(o.TempDir, dir),
-		cmp.Or(o.TempPattern, filepath.Base(path)+".*"))
+	temp, err := createTemp(cmp.Or(o.TempDir, dir),
+		cmp.Or(o.TempPattern, filepath.Base(path)+".*"), cmp.Or(o.Mode, 0o600))
 	if err != nil {
 		return err
 	}
@@ -51,11 +56,21 @@ func Write(path string, content io.Reader, o Options) error {
 	return nil
 }
 
+// createTemp is os.CreateTemp with a mode.
+func createTemp(dir, pattern string, mode os.FileMode) (*os.File, error) {
+	prefix, suffix := pattern, ""
+	if i := strings.LastIndexByte(pattern, '*'); i >= 0 {
+		prefix, suffix = pattern[:i], pattern[i+1:]
+	}
+	name := prefix + strconv.FormatUint(rand.Uint64(), 10) + suffix
+	return os.OpenFile(filepath.Join(dir, name), os.O_RDWR|os.O_CREATE|os.O_EXCL, mode)
+}
+
 // fillAndInstall writes content to temp, closes it and gives it the name path.
 func (o Options) fillAndInstall(temp *os.File, path string, content io.Reader) error {
 	_, err := io.Copy(temp, content)
-	if err == nil && o.Mode != 0 {
-		err = temp.Chmod(o.Mode)
+	if err == nil && o.Mode != 0 && !o.UsesUmask {
+		_ = temp.Chmod(o.Mode) // some shares refuse it, and the file has no more than this mode
 	}
 	switch {
 	case err != nil:

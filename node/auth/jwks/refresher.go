@@ -41,6 +41,9 @@ type Refresher struct {
 // others.
 const maxParallel = 4
 
+// retryInterval is the longest time until a failed refresh is repeated.
+const retryInterval = time.Minute
+
 // errDeposed ends a round when this node is no longer the primary.
 var errDeposed = errors.New("this node stopped being the primary: the next primary refreshes")
 
@@ -72,6 +75,7 @@ func (r *Refresher) Run(ctx context.Context, l Ledger) {
 			r.refreshAll(ctx, l)
 		} else {
 			r.loadIssuers(l)
+			r.forgetFailures()
 		}
 		timer.Reset(r.cfg.Interval)
 		if !r.awaitNextRound(ctx, l, timer.C) {
@@ -83,8 +87,14 @@ func (r *Refresher) Run(ctx context.Context, l Ledger) {
 // awaitNextRound returns when a round is due, and false when ctx ended. Early refreshes run
 // meanwhile, and do not delay the round.
 func (r *Refresher) awaitNextRound(ctx context.Context, l Ledger, due <-chan time.Time) bool {
+	var retry <-chan time.Time
 	for {
+		if retry == nil && len(r.Conditions()) > 0 {
+			retry = time.After(retryInterval)
+		}
 		select {
+		case <-retry:
+			return true
 		case <-ctx.Done():
 			return false
 		case <-r.wake:

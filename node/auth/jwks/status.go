@@ -1,10 +1,15 @@
 package jwks
 
 import (
+	"errors"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
 	"concordat/governance/jwtkeys"
+	"concordat/node/conditions"
+	"concordat/node/nodeapi"
 )
 
 // Metrics counts refreshes of single issuers since this node started. While none is running,
@@ -21,6 +26,7 @@ type Status struct {
 	LastSuccess time.Time // zero: none yet
 	Reason      string    // why the last finished attempt failed; "" after a success
 
+	isStale bool   // the last attempt of this primary failed
 	skipped string // the keys that were skipped the last time, and why
 }
 
@@ -40,6 +46,31 @@ func (r *Refresher) Status(issuer string) (Status, bool) {
 	defer r.mu.Unlock()
 	s, ok := r.mu.status[issuer]
 	return s, ok
+}
+
+// Conditions is a conditions.Source. It tells of the first failed refresh, while the old keys may
+// still work, since the remedy may need a vote.
+func (r *Refresher) Conditions() []nodeapi.Condition {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, issuer := range slices.Sorted(maps.Keys(r.mu.status)) {
+		if r.mu.status[issuer].isStale {
+			return conditions.If(true, "TokenKeysStale",
+				"cannot refresh the keys of "+truncateForLog(issuer)+", and refuses tokens under new ones",
+				"have its operator read the reason in its log; a new root needs a vote for set_ca_cert_bundle")
+		}
+	}
+	return nil
+}
+
+// forgetFailures is for a backup, whose keys the primary refreshes.
+func (r *Refresher) forgetFailures() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for issuer, s := range r.mu.status {
+		s.isStale = false
+		r.mu.status[issuer] = s
+	}
 }
 
 // retainIssuers drops the status of issuers that are no longer refreshed.
@@ -74,6 +105,7 @@ func (r *Refresher) recordResult(issuer string, err error) (recovered bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := r.mu.status[issuer]
+	s.isStale = err != nil && !errors.Is(err, errDeposed) && !errors.Is(err, errChanged)
 	recovered = s.Reason != "" && err == nil
 	if err != nil {
 		r.mu.metrics.Failures++

@@ -40,6 +40,7 @@ type orgVerdict struct {
 	valid   keys.Validity
 	caller  frontend.OrgCaller
 	account string
+	issuers []string
 	refusal error
 }
 
@@ -73,6 +74,11 @@ func (p *orgPolicy) authenticateChain(c *frontend.Context) (*frontend.Identity, 
 	v := p.findVerdict(c)
 	if v.refusal != nil {
 		return nil, v.refusal
+	}
+	for _, issuer := range v.issuers {
+		if err := c.CheckKey(issuer); err != nil {
+			return nil, err
+		}
 	}
 	return &frontend.Identity{
 		ID: c.Session.PeerID(), Account: v.account, CertPEM: c.Session.PeerPEM(), Org: &v.caller,
@@ -126,7 +132,7 @@ func (cache *orgCache) verify(c *frontend.Context, now time.Time) *orgVerdict {
 		}
 	}
 	return &orgVerdict{
-		version: cache.version, valid: found.Valid, account: found.Account,
+		version: cache.version, valid: found.Valid, account: found.Account, issuers: found.Issuers,
 		caller: frontend.OrgCaller{Organisation: found.Organisation, Subject: found.Subject},
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"concordat/ledger/base/retry"
 	"concordat/ledger/keys"
+	"concordat/node/nodeapi"
 )
 
 // ChooseService returns the certificate of the service to join, by those that the operator gave.
@@ -38,16 +39,10 @@ func ChooseService(ctx context.Context, c Config,
 
 // findService returns nil if an answer of /node/network fits none of the given certificates.
 func findService(body []byte, given []*x509.Certificate) *x509.Certificate {
-	var network struct {
-		Cert        string `json:"service_certificate"`
-		Endorsement string `json:"ca_endorsement"`
-		Announced   struct {
-			Endorsement string `json:"ca_endorsement"`
-		} `json:"announced_authority"`
-	}
+	var network nodeapi.Network
 	_ = json.Unmarshal(body, &network) // what is missing fits nothing
 	present, err := keys.ParseCertPEM([]byte(network.Cert))
-	endorsements := []byte(network.Endorsement + network.Announced.Endorsement)
+	endorsements := []byte(network.Endorsements())
 	for _, cert := range given {
 		if certified := keys.CertifiedService(endorsements, cert); certified != nil {
 			return certified

@@ -8,6 +8,7 @@ import (
 
 	"concordat/ledger/base/retry"
 	"concordat/ledger/keys"
+	"concordat/node/nodeapi"
 )
 
 // Roots returns what verifies the nodes of a service, for Config.Roots. That is the certificate
@@ -24,9 +25,7 @@ func Roots(ctx context.Context, c Config, given *x509.Certificate, now time.Time
 	byKey.NotAfter = now.AddDate(100, 0, 0)
 	c.Roots = newCertPool(&byKey)
 	body, err := fetchNetworkInfo(ctx, c)
-	var network struct {
-		Cert string `json:"service_certificate"`
-	}
+	var network nodeapi.Network
 	if err != nil || json.Unmarshal(body, &network) != nil {
 		return newCertPool(given)
 	}
@@ -41,7 +40,7 @@ func Roots(ctx context.Context, c Config, given *x509.Certificate, now time.Time
 func fetchNetworkInfo(ctx context.Context, c Config) ([]byte, error) {
 	a := newJoinClient(c)
 	for {
-		body, err := httpGet(ctx, &c, c.Target, "/node/network")
+		body, err := httpGet(ctx, &c, c.Target, nodeapi.NetworkPath)
 		if err == nil {
 			return body, nil
 		}

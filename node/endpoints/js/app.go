@@ -65,13 +65,14 @@ var GovernedTables = Tables{
 // App implements frontend.Dynamic. It is safe for concurrent use. A cache never changes: it is
 // replaced as a whole.
 type App struct {
-	cfg       Config
-	self      api.Self
-	routes    atomic.Pointer[routeCache]
-	options   atomic.Pointer[optionCache]
-	version   atomic.Pointer[appVersion]
-	digest    atomic.Pointer[digestCache]
-	scheduler requestScheduler
+	cfg        Config
+	self       api.Self
+	routes     atomic.Pointer[routeCache]
+	options    atomic.Pointer[optionCache]
+	version    atomic.Pointer[appVersion]
+	digest     atomic.Pointer[digestCache]
+	scheduler  requestScheduler
+	brokenPart atomic.Value // a string
 	// deployed wakes SyncIndexedMaps, applied wakes RunPreloader.
 	deployed, applied chan struct{}
 }

@@ -143,7 +143,7 @@ func buildRequest(c *frontend.Context, m *endpointMetadata) *api.Request {
 	r := &api.Request{
 		Method: c.Req.Method, Path: c.Path, Route: c.Endpoint.FullPath(), URL: c.Path,
 		Query: m.handlerQuery(&c.Query), RawQuery: c.Query.Raw,
-		Body: c.Req.Body, Caller: identityToCaller(c.Caller), PeerDER: c.Session.PeerDER,
+		Body: c.Req.Body, Caller: identityToCaller(c.Caller), PeerDER: peerDER(c),
 	}
 	r.SearchParams = make([]api.Param, len(c.Query.Params))
 	for k, p := range c.Query.Params {
@@ -213,4 +213,12 @@ func canonicalJSON(data []byte) []byte {
 		return data // the script's own JSON.parse reports the error
 	}
 	return canonical
+}
+
+// peerDER returns the client's certificate, nil if there is none or its key is revoked.
+func peerDER(c *frontend.Context) []byte {
+	if c.CheckKey(c.Session.PeerPEM()) != nil {
+		return nil
+	}
+	return c.Session.PeerDER
 }

@@ -2,6 +2,8 @@ package js
 
 import (
 	"context"
+	"fmt"
+	"time"
 
 	"concordat/js-apps/api"
 	"concordat/ledger/kv"
@@ -11,6 +13,10 @@ import (
 // maxPreloadedModules bounds the modules that are loaded before a request needs them. Each is an
 // idle interpreter, and an application with more entry modules may never use most of them.
 const maxPreloadedModules = 16
+
+// reloadInterval is the time after which an application that failed to load is tried again, since
+// the load may only have lacked time.
+const reloadInterval = 10 * time.Second
 
 // NotifyApplied reports that another application can be called. It never blocks.
 func (a *App) NotifyApplied() {
@@ -25,19 +31,31 @@ func (a *App) NotifyApplied() {
 func (a *App) RunPreloader(ctx context.Context, begin func() *kv.Tx) {
 	for {
 		tx := begin()
-		a.preloadModules(ctx, tx)
+		broken := a.preloadModules(ctx, tx)
 		tx.Release()
+		a.brokenPart.Store(broken)
+		var again <-chan time.Time
+		if broken != "" {
+			again = time.After(reloadInterval)
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-a.applied:
+		case <-again:
 		}
 	}
 }
 
-// preloadModules loads what the requests of an application share. It ignores errors: requests meet
-// the same ones and report them.
-func (a *App) preloadModules(ctx context.Context, tx *kv.Tx) {
+// BrokenPart names an endpoint or a module of the application that cannot load, "" for none.
+func (a *App) BrokenPart() string {
+	part, _ := a.brokenPart.Load().(string)
+	return part
+}
+
+// preloadModules loads what the requests of an application share, and names a part that fails. Only
+// the requests that meet the error report its text.
+func (a *App) preloadModules(ctx context.Context, tx *kv.Tx) (broken string) {
 	o := a.loadOptions(tx)
 	if a.cfg.Overrides == nil {
 		a.loadRoutes(tx, func() []frontend.Endpoint { return nil })
@@ -46,8 +64,18 @@ func (a *App) preloadModules(ctx context.Context, tx *kv.Tx) {
 		if ctx.Err() == nil {
 			_ = a.cfg.Apps.Prepare(ctx, module, deployedModules{tx, a}, o, h)
 		}
+		if a.cfg.Apps.FailedToLoad(module, deployedModules{tx, a}, o) {
+			broken = fmt.Sprintf("the app's module %.100q", module)
+		}
 	})
 	a.cfg.Apps.Unstage()
+	tx.Map(a.cfg.Tables.Endpoints).ForEach(func(k, v []byte) bool {
+		if e, ok := a.parseEndpoint(string(k), v); ok && e.Broken != nil {
+			broken = fmt.Sprintf("the app's endpoint %.100q", k)
+		}
+		return broken == ""
+	})
+	return broken
 }
 
 // Stage loads the application that a transaction deploys before that is sequenced, for RunPreloader

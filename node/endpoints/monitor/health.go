@@ -55,3 +55,10 @@ func commitSeries(f func(operator.Health) float64) sampleReader {
 		return []sample{newSample(f(r.Node.Health()))}
 	}
 }
+
+func currentConditions(r *scrapeState) (out []sample) {
+	for _, c := range r.Conditions.Current() {
+		out = append(out, newSample(1, c.Code))
+	}
+	return out
+}

@@ -25,10 +25,12 @@ import (
 	"concordat/node/capacity"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
+	"concordat/node/conditions"
 	"concordat/node/endpoints/operator"
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
 	"concordat/node/metrics"
+	"concordat/node/nodeapi"
 	"concordat/node/outputs"
 	"concordat/node/scheduler"
 	"concordat/node/scrub"
@@ -66,15 +68,16 @@ type Node interface {
 
 // Monitor serves a node's series to Prometheus.
 type Monitor struct {
-	Node      Node
-	Version   string
-	Snapshots *snapshots.Files
-	TokenKeys *jwks.Refresher
-	Ledger    *metrics.Ledger
-	Scripts   *metrics.Scripts
-	Budget    *budget.Budget
-	Scheduler *scheduler.Scheduler
-	Log       *slog.Logger // for its dropped lines
+	Conditions *conditions.List
+	Node       Node
+	Version    string
+	Snapshots  *snapshots.Files
+	TokenKeys  *jwks.Refresher
+	Ledger     *metrics.Ledger
+	Scripts    *metrics.Scripts
+	Budget     *budget.Budget
+	Scheduler  *scheduler.Scheduler
+	Log        *slog.Logger // for its dropped lines
 	// Proposals returns the number of open proposals.
 	Proposals func(*kv.Tx) int
 	// Keyring returns what this node has of the keyring.
@@ -395,7 +398,7 @@ func recoveryCount(r *scrapeState) []sample {
 }
 
 // replacementSeries makes a series that exists while members let nodes take the seats of dead ones.
-func replacementSeries(f func(*operator.Replacements) uint64) sampleReader {
+func replacementSeries(f func(*nodeapi.Replacements) uint64) sampleReader {
 	return func(r *scrapeState) []sample {
 		if r.ledger == nil {
 			return nil

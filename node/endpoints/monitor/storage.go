@@ -43,3 +43,10 @@ func stateStalls(r *scrapeState) []sample {
 	g := r.Node.StateSizes().Base
 	return []sample{newSample(g.Paused.Seconds(), "debt"), newSample(g.Stalled.Seconds(), "disk")}
 }
+
+func backupLast(r *scrapeState) []sample {
+	if r.storage.BackupEnd == nil {
+		return nil
+	}
+	return []sample{newSample(float64(r.storage.BackupEnd.Last))}
+}

@@ -5,6 +5,7 @@ import (
 	"concordat/node/budget"
 	"concordat/node/endpoints/operator"
 	"concordat/node/metrics"
+	"concordat/node/nodeapi"
 	"concordat/node/scrub"
 )
 
@@ -22,6 +23,7 @@ var seriesTable = []seriesSpec{
 	{"node_state", "state", "1 for the state that the node is in, 0 for the others.", nodeState},
 	{"node_owner", "owner,host", "The organisation that runs this node, and the node's host for other nodes; 1 if the ledger has its record.", nodeOwner},
 	{"node_stalled_seconds", "part", "Age of the oldest unfinished work in a part of this node that is stuck; only while one is.", ownStall},
+	{"node_condition", "code", "1 for each lasting reason for which this node turns work away; only while it does.", currentConditions},
 	{"service_open", "", "Whether users are served.", boolSeries(func(r *scrapeState) bool { return r.Node.Ready("app") })},
 	{"service_recoveries", "", "How often the service was recovered; only while users are served.", recoveryCount},
 
@@ -63,6 +65,7 @@ var seriesTable = []seriesSpec{
 	{"backup_snapshot_seqno", "", "The newest snapshot that a backup has reported to this node; 0 if it has none.", backupSeries(func(b *scrub.BackupSnapshot) uint64 { return b.Seqno })},
 	{"backup_snapshot_timestamp_seconds", "", "When that snapshot was made, in seconds since 1970.", backupSeries(func(b *scrub.BackupSnapshot) uint64 { return b.SignedAt })},
 
+	{"backup_last_seqno", "", "The last transaction that a backup has reported to this node.", backupLast},
 	{"memory_budget_bytes", "", "The memory that the node divides.", numberSeries(func(r *scrapeState) uint64 { return uint64(r.Budget.Plan.Total) })},
 	{"memory_share_bytes", "account", "The part of it that requests may take for one purpose.", accountSeries(func(u budget.Usage) float64 { return float64(u.Capacity) })},
 	{"memory_used_bytes", "account", "What requests have of that share.", coarseBytes(accountSeries(func(u budget.Usage) float64 { return float64(u.Used) }))},
@@ -86,8 +89,8 @@ var seriesTable = []seriesSpec{
 	{"peer_dropped_messages_total", "reason", "Messages and connections between nodes that were dropped.", droppedMessages},
 
 	{"nodes", "status", "Nodes in the service's table.", nodesByStatus},
-	{"replacements_total", "", "Automatic node replacements.", replacementSeries(func(r *operator.Replacements) uint64 { return r.Used })},
-	{"replacements_left", "", "How often nodes may still do so before members vote again.", replacementSeries(func(r *operator.Replacements) uint64 { return r.Left })},
+	{"replacements_total", "", "Automatic node replacements.", replacementSeries(func(r *nodeapi.Replacements) uint64 { return r.Used })},
+	{"replacements_left", "", "How often nodes may still do so before members vote again.", replacementSeries(func(r *nodeapi.Replacements) uint64 { return r.Left })},
 	{"proposals_open", "", "Proposals that wait for votes.", ledgerSeries(func(r *scrapeState) uint64 { return uint64(r.Proposals(r.tx)) })},
 	{"certificate_expiry_timestamp_seconds", "certificate", "When the first certificate of a kind expires, in seconds since 1970.", certificateExpiries},
 	{"token_key_refresh_failures_total", "", "Failed attempts to fetch the keys of token issuers.", numberSeries(func(r *scrapeState) uint64 { return r.TokenKeys.Metrics().Failures })},

@@ -8,6 +8,7 @@ import (
 	"concordat/ledger"
 	"concordat/node/cluster/membership"
 	"concordat/node/http/frontend"
+	"concordat/node/nodeapi"
 )
 
 func (h *handlers) consensusEndpoints() []frontend.Endpoint {
@@ -223,21 +224,6 @@ func (h *handlers) retirementPhase(c *frontend.Context) string {
 	return "Ordered"
 }
 
-// nodeLag says how much one node has yet to copy of the primary's ledger. The values are null for a
-// node that the primary has not heard from.
-type nodeLag struct {
-	Behind       *ledger.Seqno     `json:"behind"`
-	LastReceived *int64            `json:"last_received_ms"`
-	NodeID       string            `json:"node_id"`
-	Operator     string            `json:"operator,omitempty"`
-	Seqno        *ledger.Seqno     `json:"seqno"`
-	Status       tables.NodeStatus `json:"status"`
-	Stopped      bool              `json:"stopped,omitempty"`
-	Unreachable  bool              `json:"unreachable,omitempty"`
-	WaitsBecause string            `json:"waits_because,omitempty"`
-	reportView
-}
-
 func (h *handlers) getLag(c *frontend.Context) error {
 	l := c.Ledger()
 	if l == nil {
@@ -247,26 +233,30 @@ func (h *handlers) getLag(c *frontend.Context) error {
 	s, own := h.Node.Standing(), h.Node.Health()
 	self := membership.PeerProgress{NodeID: h.Node.ID(), Seqno: last, Report: own.Report}
 	s.Peers = slices.Concat([]membership.PeerProgress{self}, s.Peers) // Peer finds the first
-	nodes := []nodeLag{}
+	nodes := []nodeapi.Progress{}
 	err := eachNode(c, func(id string, row *tables.NodeInfo) {
 		if row.RetiredCommitted {
 			return
 		}
-		one := nodeLag{NodeID: id, Operator: row.Operator, Status: row.Status}
+		one := nodeapi.Progress{ID: id, Operator: row.Operator, Status: row.Status}
 		if p, ok := s.Peer(id); ok {
 			behind, ms := last-min(last, p.Seqno), p.Silent.Milliseconds()
-			one.Behind, one.Seqno, one.LastReceived = &behind, &p.Seqno, &ms
+			one.Behind, one.Seqno, one.SilentMillis = &behind, &p.Seqno, &ms
 			one.Stopped, one.WaitsBecause = p.Stopped, p.IneligibleReason
-			one.Unreachable, one.reportView = p.Unreachable, viewReport(p.Report)
+			one.Unreachable, one.Report = p.Unreachable, viewReport(p.Report)
+		}
+		if id == h.Node.ID() {
+			one.Conditions = h.Conditions.Current()
 		}
 		nodes = append(nodes, one)
 	})
 	if err != nil {
 		return err
 	}
-	return c.JSON(map[string]any{
-		"appended": last, "committed": committed, "nodes": nodes, "primary_id": h.Node.ID(),
-		"commit_wait_ms":    own.CommitWait.Milliseconds(),
-		"commit_timeout_ms": own.CommitTimeout.Milliseconds(),
+	return c.JSON(nodeapi.Lag{
+		Appended: last, Committed: committed, Nodes: nodes, Commits: nodeapi.Commits{
+			Primary: h.Node.ID(), WaitMillis: own.CommitWait.Milliseconds(),
+			TimeoutMillis: own.CommitTimeout.Milliseconds(),
+		},
 	})
 }

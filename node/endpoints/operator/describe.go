@@ -100,7 +100,7 @@ var (
 			"seqno": orNull(count), "status": oneOf("Pending", "Trusted", "Retired"),
 			"operator?": hash, "stopped?": flag, "unreachable?": flag, "waits_because?": text,
 			"probation?": flag, "stalled?": stallSchema, "standby?": flag,
-			"harmful_keys?": list(text), "opposed?": flag,
+			"harmful_keys?": list(text), "opposed?": flag, "conditions?": conditionsSchema,
 		})),
 	})
 	sessionsSchema = object(schemaMembers{"active": count, "peak": count,

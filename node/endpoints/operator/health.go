@@ -9,6 +9,7 @@ import (
 	"concordat/consensus/health"
 	"concordat/node/config"
 	"concordat/node/http/frontend"
+	"concordat/node/nodeapi"
 )
 
 // Health is a node's judgement of itself. It is zero while the node has no ledger.
@@ -37,51 +38,35 @@ func NewHealth(h core.Health, signatureDelay time.Duration) Health {
 	return out
 }
 
-// stallView is a health.Stall as clients see it.
-type stallView struct {
-	AgeMillis int64  `json:"age_ms"`
-	Disables  bool   `json:"disables"`
-	Part      string `json:"part"`
-}
-
-func viewStall(s health.Stall) *stallView {
-	if s.IsZero() {
-		return nil
+func viewReport(r health.Report) nodeapi.Report {
+	view := nodeapi.Report{
+		HarmfulKeys: config.ServiceKeys(r.StrictLimits), Opposed: r.Opposed, Probation: r.Probation,
+		Standby: r.Standby,
 	}
-	return &stallView{s.Age.Milliseconds(), s.Disables(), s.Part.String()}
-}
-
-// reportView is a health.Report as clients see it.
-type reportView struct {
-	HarmfulKeys []string   `json:"harmful_keys,omitempty"`
-	Opposed     bool       `json:"opposed,omitempty"`
-	Probation   bool       `json:"probation,omitempty"`
-	Stalled     *stallView `json:"stalled,omitempty"`
-	Standby     bool       `json:"standby,omitempty"`
-}
-
-func viewReport(r health.Report) reportView {
-	return reportView{
-		config.ServiceKeys(r.StrictLimits), r.Opposed, r.Probation, viewStall(r.Stall), r.Standby,
+	if s := r.Stall; !s.IsZero() {
+		view.Stalled = &nodeapi.Stall{
+			AgeMillis: s.Age.Milliseconds(), Disables: s.Disables(), Part: s.Part.String(),
+		}
 	}
-}
-
-// selfReport is the response of /node/health.
-type selfReport struct {
-	NodeID string `json:"node_id"`
-	reportView
-	UnconfinedEngine bool `json:"unconfined_engine,omitempty"`
+	return view
 }
 
 var (
+	conditionsSchema = list(object(schemaMembers{"code": text, "problem": text, "remedy": text}))
 	stallSchema      = object(schemaMembers{"age_ms": count, "disables": flag, "part": text})
 	selfReportSchema = object(schemaMembers{
 		"node_id": hash, "probation?": flag, "stalled?": stallSchema, "standby?": flag,
 		"unconfined_engine?": flag, "harmful_keys?": list(text), "opposed?": flag,
+		"conditions?": conditionsSchema,
 	})
 )
 
-// getHealth needs no other node, no disk and no lock, so a sick node can still respond.
+// getHealth needs no other node and no disk, so a sick node can still respond.
 func (h *handlers) getHealth(c *frontend.Context) error {
-	return c.JSON(selfReport{h.Node.ID(), viewReport(h.Node.Health().Report), h.UnconfinedEngine})
+	r := nodeapi.SelfReport{
+		ID: h.Node.ID(), Report: viewReport(h.Node.Health().Report),
+		UnconfinedEngine: h.UnconfinedEngine,
+	}
+	r.Conditions = h.Conditions.Current()
+	return c.JSON(r)
 }

@@ -15,6 +15,7 @@ import (
 	"concordat/ledger/kv"
 	"concordat/node/cluster/membership"
 	"concordat/node/http/frontend"
+	"concordat/node/nodeapi"
 	"concordat/node/recovery/election"
 )
 
@@ -51,70 +52,33 @@ type nodeInfo struct {
 	Warning *certs.Warning `json:"certificate_warning,omitempty"`
 }
 
-// networkInfo is the response of /node/network.
+// networkInfo is the response of /node/network, with null where CCF has it.
 type networkInfo struct {
-	Created     *string              `json:"current_service_create_txid"`
-	View        *ledger.View         `json:"current_view"`
-	LacksQuorum bool                 `json:"lacks_quorum,omitempty"` // beyond CCF
-	Primary     *string              `json:"primary_id"`
-	Recovered   uint64               `json:"recovery_count"`
-	Certificate string               `json:"service_certificate"`
-	Data        jsondoc.Opaque       `json:"service_data"`
-	Status      tables.ServiceStatus `json:"service_status"`
-	// Authority is beyond CCF. It is present while the service has a certificate authority, and
-	// Endorsement once that has certified the present key.
-	Authority   string `json:"ca_certificate,omitempty"`
-	Endorsement string `json:"ca_endorsement,omitempty"`
-	// Announced is present while two authorities overlap. Authority then has both, and Endorsement
-	// is by the former one.
-	Announced *announcedAuthority `json:"announced_authority,omitempty"`
+	Created *string      `json:"current_service_create_txid"`
+	View    *ledger.View `json:"current_view"`
+	Primary *string      `json:"primary_id"`
+	nodeapi.Network
 	// Healing is beyond CCF. It is present only during a recovery without members.
 	Healing *election.Ballot `json:"self_healing,omitempty"`
 	// Lineage is beyond CCF. It is present until a node that joins or recovers is open.
 	Lineage *election.Known `json:"lineage,omitempty"`
-	// Approval is beyond CCF. It is present while members let their followers approve a recovery.
-	Approval *approvalStatus `json:"recovery_approval,omitempty"`
-	// Replacements is beyond CCF. It is present while members allow them.
-	Replacements *Replacements `json:"replacements,omitempty"`
-	// Renewal is beyond CCF. It is present while members let the primary renew certificates.
-	Renewal *renewalStatus `json:"certificate_renewal,omitempty"`
-}
-
-// announcedAuthority is the authority that alone remains at a deadline.
-type announcedAuthority struct {
-	Cert        string `json:"ca_certificate"`
-	Endorsement string `json:"ca_endorsement,omitempty"`
-	Until       string `json:"until"`
-}
-
-// renewalStatus is the rule for certificates that expire, and the newest use of any such rule.
-type renewalStatus struct {
-	tables.RenewalRule
-	Newest *tables.Renewal `json:"newest,omitempty"`
 }
 
 // readRenewalStatus returns nil if members allow none.
-func readRenewalStatus(tx *kv.Tx) (*renewalStatus, error) {
+func readRenewalStatus(tx *kv.Tx) (*nodeapi.Renewal, error) {
 	rule, ruled, err := tables.RenewingCerts.Get(tx)
 	if err != nil || !ruled {
 		return nil, err
 	}
 	newest, ever, err := tables.Renewed.Get(tx)
 	if err != nil || !ever {
-		return &renewalStatus{rule, nil}, err
+		return &nodeapi.Renewal{RenewalRule: rule}, err
 	}
-	return &renewalStatus{rule, &newest}, nil
-}
-
-// Replacements tells how often nodes took the seats of dead ones by the rule in force.
-type Replacements struct {
-	Used   uint64              `json:"used"`
-	Left   uint64              `json:"left"`
-	Newest *tables.Replacement `json:"newest,omitempty"` // of any rule
+	return &nodeapi.Renewal{RenewalRule: rule, Newest: &newest}, nil
 }
 
 // ReadReplacements returns nil if members allow none.
-func ReadReplacements(tx *kv.Tx) (*Replacements, error) {
+func ReadReplacements(tx *kv.Tx) (*nodeapi.Replacements, error) {
 	rule, ruled, err := tables.ReplacingNodes.Get(tx)
 	if err != nil || !ruled {
 		return nil, err
@@ -123,7 +87,7 @@ func ReadReplacements(tx *kv.Tx) (*Replacements, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Replacements{Left: rule.Uses}
+	r := &nodeapi.Replacements{Left: rule.Uses}
 	if ever {
 		r.Newest = &newest
 	}
@@ -141,7 +105,7 @@ func (h *handlers) getNetwork(c *frontend.Context) error {
 		return orNotFound(err, "Service state not available.")
 	}
 	info := networkInfo{
-		Certificate: row.Cert, Data: row.ServiceData, Status: row.Status,
+		Network: nodeapi.Network{Cert: row.Cert, Data: row.ServiceData, Status: row.Status},
 		Healing: h.Node.HealingBallot(),
 		Lineage: h.Node.Lineage(),
 	}
@@ -161,7 +125,7 @@ func (h *handlers) getNetwork(c *frontend.Context) error {
 		info.Created = &row.CurrentServiceCreateTxID
 	}
 	if row.RecoveryCount != nil {
-		info.Recovered = *row.RecoveryCount
+		info.Recoveries = *row.RecoveryCount
 	}
 	if c.Ledger() != nil {
 		if view := h.Node.Standing().View; view != 0 {
@@ -183,7 +147,10 @@ func (info *networkInfo) readAuthority(tx *kv.Tx, now time.Time) error {
 	}
 	info.Authority, info.Endorsement = row.Trusted(now), info.ifOfService(row.ServiceCert)
 	if former := row.Overlap(now); former != nil {
-		info.Announced = &announcedAuthority{row.Cert, info.Endorsement, former.Until.String()}
+		info.Announced = &nodeapi.AnnouncedAuthority{
+			Cert: row.Cert, Endorsement: info.Endorsement,
+			Until: former.Until.Time().UTC().Truncate(time.Second),
+		}
 		info.Endorsement = info.ifOfService(former.ServiceCert)
 	}
 	return nil
@@ -192,7 +159,7 @@ func (info *networkInfo) readAuthority(tx *kv.Tx, now time.Time) error {
 // ifOfService returns an endorsement if it is for the present key, and otherwise "".
 func (info *networkInfo) ifOfService(endorsement string) string {
 	certified, errCertified := keys.ParseCertPEM([]byte(endorsement))
-	service, errService := keys.ParseCertPEM([]byte(info.Certificate))
+	service, errService := keys.ParseCertPEM([]byte(info.Cert))
 	if errCertified != nil || errService != nil ||
 		keys.CertKeyID(certified) != keys.CertKeyID(service) {
 		return ""

@@ -18,6 +18,7 @@ import (
 	"concordat/node/auth/jwks"
 	"concordat/node/capacity"
 	"concordat/node/cluster/membership"
+	"concordat/node/conditions"
 	"concordat/node/history"
 	"concordat/node/history/index"
 	"concordat/node/http/frontend"
@@ -88,8 +89,8 @@ type Node interface {
 	NodesStillCopying(ctx context.Context) []string
 	// PollStorage returns the trusted nodes' reports on their files. It needs a ledger.
 	PollStorage(ctx context.Context) []scrub.Report
-	// ObserveBackup records the newest snapshot of a backup, 0 for none.
-	ObserveBackup(ctx context.Context, snapshot ledger.Seqno) error
+	// ObserveBackup records the last seqno and the newest snapshot of a backup, each 0 for none.
+	ObserveBackup(ctx context.Context, last, snapshot ledger.Seqno) error
 	// Group returns the voters; it is only called once the node has a ledger.
 	Group() membership.Group
 	// Health takes no lock.
@@ -121,6 +122,8 @@ type Config struct {
 	JSVersion  string
 	// UnconfinedEngine says that the program has the plain JavaScript engine.
 	UnconfinedEngine bool
+	// Conditions has the reasons for which the node turns work away.
+	Conditions *conditions.List
 	// Joins decides who may join.
 	Joins *membership.JoinHandler
 	// NodeCert admits nodes of the service to endpoints that nodes call.

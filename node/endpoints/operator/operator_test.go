@@ -16,6 +16,7 @@ import (
 	"concordat/ledger/kv"
 	"concordat/node/capacity"
 	"concordat/node/cluster/membership"
+	"concordat/node/nodeapi"
 	"concordat/tests/fixture"
 )
 
@@ -338,7 +339,7 @@ func TestLag(t *testing.T) {
 	}}
 	var got struct {
 		Committed uint64
-		Nodes     []nodeLag
+		Nodes     []nodeapi.Progress
 	}
 	w.decode("/node/network/lag", &got)
 	if got.Committed != 3 || len(got.Nodes) != 3 {
@@ -350,8 +351,8 @@ func TestLag(t *testing.T) {
 			w.node.id:        `{"behind":0,"last_received_ms":0,"node_id":"%s","seqno":3,"status":"Trusted"}`,
 			pending.key.ID(): `{"behind":2,"last_received_ms":20,"node_id":"%s","seqno":1,"status":"Pending"}`,
 			silent.key.ID():  `{"behind":null,"last_received_ms":null,"node_id":"%s","seqno":null,"status":"Pending"}`,
-		}[n.NodeID]
-		fixture.Equal(t, string(text), fmt.Sprintf(want, n.NodeID))
+		}[n.ID]
+		fixture.Equal(t, string(text), fmt.Sprintf(want, n.ID))
 	}
 }
 

@@ -34,7 +34,7 @@ func admitReader(c *frontend.Context) error {
 	if !readers.IsClosed(tx) {
 		return tx.Err()
 	}
-	if cert, _ := c.Session.PeerCertificate(); cert != nil && readers.Admits(tx, cert) {
+	if cert := c.PeerCertificate(); cert != nil && readers.Admits(tx, cert) {
 		c.Session.Recognise()
 		return tx.Err()
 	}

@@ -14,6 +14,7 @@ var storageSchema = object(schemaMembers{"nodes": list(object(schemaMembers{
 		"file": text, "place": oneOf("ledger", "archive", "snapshots", "models"), "missing?": flag,
 	})),
 	"index_holes?": list(list(count)), "index_lag": count,
+	"backup_end?": object(schemaMembers{"last": count, "lacks_since": count}),
 	"backup_snapshot?": object(schemaMembers{
 		"seqno": count, "signed_at": count, "behind": count, "from_archive": flag,
 	}),
@@ -28,11 +29,13 @@ func (h *handlers) getStorage(c *frontend.Context) error {
 	return c.JSON(map[string]any{"nodes": reports})
 }
 
-// reportBackup takes a backup's word for its newest snapshot.
+// reportBackup takes a backup's word for its end and its newest snapshot.
 func (h *handlers) reportBackup(c *frontend.Context) error {
 	text, _ := c.Query.Lookup("snapshot")
 	seqno, err := strconv.ParseUint(text, 10, 64)
-	if err != nil || h.Node.ObserveBackup(c.Ctx, seqno) != nil {
+	text, _ = c.Query.Lookup("last")
+	last, _ := strconv.ParseUint(text, 10, 64) // runs of earlier releases do not tell
+	if err != nil || h.Node.ObserveBackup(c.Ctx, last, seqno) != nil {
 		return invalidQuery(http.StatusBadRequest,
 			"The query parameter 'snapshot' must be 0, or the sequence number of a snapshot that this node can look up.")
 	}

@@ -9,30 +9,11 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger/kv"
 	"concordat/node/http/frontend"
+	"concordat/node/nodeapi"
 )
 
 // upgradeStatus is the response of /node/network/upgrade, which is beyond CCF.
-type upgradeStatus struct {
-	// Upgrade is present while the seats move to other code.
-	Upgrade *tables.CodeUpgrade `json:"upgrade,omitempty"`
-	// SeatsLeft are the nodes and vacant seats that have yet to move.
-	SeatsLeft []string `json:"seats_left,omitempty"`
-	// Unlisted is set if members have removed the new code since.
-	Unlisted bool `json:"unlisted,omitempty"`
-	// TrialEnds is present once all seats have moved.
-	TrialEnds time.Time `json:"trial_ends,omitzero"`
-	// Features are those in use.
-	Features []string `json:"features,omitempty"`
-	// Nodes has the trusted nodes and the vacant seats whose programs are known.
-	Nodes []seatProgram `json:"nodes,omitempty"`
-}
-
-// seatProgram compares the program of a seat with the features in use.
-type seatProgram struct {
-	ID      string   `json:"node_id"`
-	Version string   `json:"version"`
-	Lacks   []string `json:"lacks,omitempty"`
-}
+type upgradeStatus nodeapi.Upgrade
 
 var upgradeSchema = object(schemaMembers{
 	"seats_left?": list(hash), "unlisted?": flag, "trial_ends?": text, "features?": list(text),
@@ -47,7 +28,7 @@ func (h *handlers) getUpgrade(c *frontend.Context) error {
 	var s upgradeStatus
 	u, found, err := readCell(c, tables.Upgrading)
 	if err == nil && found {
-		s.Upgrade, s.Unlisted = &u, !u.IsListed(c.Tx())
+		s.Voted, s.Unlisted = &u, !u.IsListed(c.Tx())
 		s.SeatsLeft, err = u.SeatsLeft(c.Tx())
 	}
 	if err != nil {
@@ -72,7 +53,9 @@ func (s *upgradeStatus) readFeatures(tx *kv.Tx, releases *features.Releases) {
 	seats := features.Seats(tx)
 	for _, id := range slices.Sorted(maps.Keys(seats)) {
 		if program := releases.Support(seats[id]); program.Version != "" {
-			s.Nodes = append(s.Nodes, seatProgram{id, program.Version, program.Without(s.Features)})
+			s.Nodes = append(s.Nodes, nodeapi.SeatProgram{
+				ID: id, Version: program.Version, Lacks: program.Without(s.Features),
+			})
 		}
 	}
 }

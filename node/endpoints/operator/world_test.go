@@ -305,6 +305,6 @@ func (p *fakeNode) NodesStillCopying(context.Context) []string { return p.copyin
 
 func (p *fakeNode) PollStorage(context.Context) []scrub.Report { return []scrub.Report{} }
 
-func (p *fakeNode) ObserveBackup(context.Context, ledger.Seqno) error { return nil }
-func (p *fakeNode) Lineage() *election.Known                          { return nil }
-func (p *fakeNode) HealingBallot() *election.Ballot                   { return p.healing }
+func (p *fakeNode) ObserveBackup(_ context.Context, _, _ ledger.Seqno) error { return nil }
+func (p *fakeNode) Lineage() *election.Known                                 { return nil }
+func (p *fakeNode) HealingBallot() *election.Ballot                          { return p.healing }

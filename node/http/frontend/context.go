@@ -70,6 +70,7 @@ type Context struct {
 	ticket          *ticket        // nil until the request queues
 	queued          bool           // it must wait for its turn before it runs
 	execution       execution
+	refusal         *Error // the last that became the response
 	admission       admissionState
 	reader          *eventReader // nil unless the request reads events
 	polls           bool         // it runs again for a reader that waits

@@ -11,10 +11,12 @@ import (
 	"concordat/js-apps/erasure"
 	"concordat/ledger"
 	"concordat/ledger/keys"
+	"concordat/ledger/kv"
 	"concordat/ledger/refusal"
 	"concordat/ledger/txtime"
 	"concordat/node/admission"
 	"concordat/node/budget"
+	"concordat/node/conditions"
 	"concordat/node/http/idempotency"
 	"concordat/node/http/server"
 	"concordat/node/metrics"
@@ -68,6 +70,10 @@ type Config struct {
 	// DiskFull reports that the disks are too full for a write of this actor's endpoints; nil for
 	// never.
 	DiskFull func(actor string) bool
+	// Conditions is told which requests of users are refused, and which served; nil for none.
+	Conditions *conditions.List
+	// CheckKey returns an error if a certificate has a revoked key; nil for no such keys.
+	CheckKey func(tx *kv.Tx, certPEM string) error
 	// Clock is the source of the times of transactions; nil for the machine's clock.
 	Clock func() (time.Time, error)
 	// Erasure has the keys of erasable data; nil if there are none.
@@ -228,6 +234,7 @@ func (f *Frontend) serveWithRetries(c *Context) {
 	c.Actor, c.Path, c.Local, c.Query = a.Name, path, local, parseQuery(query)
 	c.responseMetrics = &a.responseMetrics
 	defer c.attachResponseLease()
+	defer c.reportToConditions()
 	var err error
 	if c.linearRead, err = parseReadHeader(c.Req); err != nil {
 		c.respondWithError(err)

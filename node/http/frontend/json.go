@@ -127,6 +127,7 @@ func (c *Context) respondWithError(err error) {
 		c.responseStyle().renderError(e, c.Resp)
 	}
 	c.execution.dropped, c.execution.answered = dropsRun(err), c.isHandlersAnswer(err)
+	c.refusal = e
 	c.traceException(err)
 }
 

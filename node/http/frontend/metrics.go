@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"time"
 
+	"concordat/node/conditions"
 	"concordat/node/http/server"
 	"concordat/node/metrics"
 )
@@ -63,5 +64,25 @@ func countResponse(m *metrics.Answers, resp *server.Response, d time.Duration, o
 func (c *Context) countConflict() {
 	if !c.IsConfidential() {
 		c.Frontend.conflicts.Add(1)
+	}
+}
+
+// reportToConditions tells whether the node has served a user. A 500 is a fault of the request or
+// of the application.
+func (c *Context) reportToConditions() {
+	if c.Actor != appActor {
+		return
+	}
+	var route conditions.Route
+	if e := c.Endpoint; e != nil {
+		route = conditions.Route{Method: e.Verb, Path: e.fullPath}
+	}
+	switch list, e := c.Frontend.cfg.Conditions, c.refusal; {
+	case c.execution.answered || c.relayed:
+		list.Served(route)
+	case e != nil && e.Status == c.Resp.Status && e.Status != http.StatusInternalServerError:
+		list.Refused(route, e.Code)
+	case c.Resp.Status == http.StatusGatewayTimeout: // the primary has not responded
+		list.Refused(route, CodeInternalError)
 	}
 }

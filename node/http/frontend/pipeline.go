@@ -314,6 +314,9 @@ func (c *Context) authenticate(policies []Policy) error {
 	for _, p := range policies {
 		id, err := p.Authenticate(c)
 		if err == nil {
+			err = c.checkCallerKeys(id)
+		}
+		if err == nil {
 			c.Caller = id
 			if !allowsAnonymous(p) {
 				c.Session.Recognise()

@@ -18,7 +18,9 @@ type Config struct {
 	Handler Handler
 	// RefuseBody, when set, may change the response to a request whose body is too large.
 	RefuseBody func(req *Request, message string, resp *Response)
-	Log        *slog.Logger
+	// OnFull, when set, is called for each session that is refused because an interface is full.
+	OnFull func()
+	Log    *slog.Logger
 }
 
 // Server accepts connections of any number of interfaces and hands their requests to one Handler.
@@ -141,6 +143,9 @@ func (s *Server) admitConn(nc net.Conn, iface *Interface, base *tls.Config) {
 	}
 	if slot == nil || overCap {
 		iface.counters.refused.Add(1)
+		if s.cfg.OnFull != nil && (slot == nil || iface.slots.isFull()) {
+			s.cfg.OnFull()
+		}
 	}
 	if slot == nil {
 		cancel()

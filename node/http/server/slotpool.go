@@ -153,6 +153,12 @@ func (p *slotPool) sessionCounts() (open, peak int) {
 	return p.used[resourceSessions], p.peak
 }
 
+// isFull reports whether all clients are over the cap, and not only those of one address.
+func (p *slotPool) isFull() bool {
+	open, _ := p.sessionCounts()
+	return open > p.lim.Soft
+}
+
 // evictUntilFits evicts other sessions until n more fit below the limit, or none is evictable.
 func (p *slotPool) evictUntilFits(requester *sessionSlot, w resourceKind,
 	n, limit int) (evicted int) {

@@ -15,6 +15,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/silence"
+	"concordat/node/nodeapi"
 	"concordat/node/recovery/lineage"
 	"concordat/node/recovery/probe"
 )
@@ -62,7 +63,7 @@ const NoticePath = "/node/lineage"
 
 // ProbeHTTP asks a node over HTTP. That is GET /node/network if it has a ledger.
 func ProbeHTTP(ctx context.Context, address string) (Candidate, error) {
-	r, err := probe.GetOrNotice(ctx, address, "/node/network", NoticePath)
+	r, err := probe.GetOrNotice(ctx, address, nodeapi.NetworkPath, NoticePath)
 	if errors.Is(err, probe.ErrNotServed) { // it has no ledger, and a self-signed certificate
 		r, err = probe.Get(ctx, address, "/node/state?lineage=true")
 	}
@@ -89,12 +90,9 @@ type Ballot struct {
 
 // nodeResponse has the members of /node/network and /node/state that matter here.
 type nodeResponse struct {
-	Status     tables.ServiceStatus `json:"service_status"`
-	Cert       string               `json:"service_certificate"`
-	Created    string               `json:"current_service_create_txid"`
-	Recoveries uint64               `json:"recovery_count"`
-	Ballot     Ballot               `json:"self_healing"`
-	Known      *Known               `json:"lineage"`
+	nodeapi.Network
+	Ballot Ballot `json:"self_healing"`
+	Known  *Known `json:"lineage"`
 }
 
 // parseCandidate parses the response of the node at an address.
@@ -127,7 +125,7 @@ func parseCandidate(address string, b []byte) (c Candidate, err error) {
 		return Candidate{Address: address, Known: *a.Known}, nil
 	}
 	c.Key, c.Services = lineage.KeyOf(a.Cert), a.openedServices()
-	if c.Created, err = ledger.ParseTxID(a.Created); err == nil && vote.Reached != "" {
+	if c.Created, err = ledger.ParseTxID(a.Began); err == nil && vote.Reached != "" {
 		c.Reached, err = ledger.ParseTxID(vote.Reached)
 	}
 	if err != nil {

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"os"
 	"strings"
+
+	"concordat/node/nodeapi"
 )
 
 const (
@@ -95,10 +97,8 @@ func (s *service) checkRecovered(ctx context.Context) error {
 	if err := s.awaitWell(ctx); err != nil {
 		return err
 	}
-	var network struct {
-		Recoveries int `json:"recovery_count"`
-	}
-	if err := s.query(ctx, &network, s.get("/node/network")...); err != nil {
+	var network nodeapi.Network
+	if err := s.query(ctx, &network, s.get(nodeapi.NetworkPath)...); err != nil {
 		return err
 	}
 	members, err := s.capture(ctx, member, s.get(membersPath)...)

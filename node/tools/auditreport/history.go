@@ -13,7 +13,7 @@ import (
 	"concordat/ledger/audit"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
-	"concordat/ledger/receipt"
+	"concordat/ledger/txtime"
 	"concordat/node/tools/rowtext"
 )
 
@@ -46,15 +46,19 @@ type Code struct {
 	Period
 }
 
-// History checks governance, and collects who governed and which code they put in force.
+// History checks governance, and collects who governed, and which code and grants they voted.
 type History struct {
 	reader   *history.Reader
 	period   Period
 	members  []*Member
 	code     []*Code
+	grants   []*Grant
+	steps    []txtime.Step
 	findings []string // the first discrepancies
 
 	currentMembers     map[string]*Member // by id
+	currentGrants      map[string]*Grant  // by name
+	segments           txtime.SegmentReader
 	modules, endpoints map[string][]byte
 	unsigned           []*Moment // those that wait for the time of the next signature
 }
@@ -63,8 +67,8 @@ type History struct {
 func NewHistory(replayer history.Replayer) *History {
 	return &History{
 		reader:         history.New(replayer),
-		currentMembers: map[string]*Member{},
-		modules:        map[string][]byte{}, endpoints: map[string][]byte{},
+		currentMembers: map[string]*Member{}, currentGrants: map[string]*Grant{},
+		modules: map[string][]byte{}, endpoints: map[string][]byte{},
 	}
 }
 
@@ -82,11 +86,14 @@ func (h *History) AddEntry(ctx context.Context, e *ledger.Entry) error {
 	}
 	h.applyMembers(e)
 	h.applyCode(e)
-	if receipt.IsSignature(e.Public.Writes) {
+	h.applyGrants(e)
+	if segment, ends := h.segments.Add(e.Seqno, e.Public.Writes); ends {
 		h.period.To = h.newMoment(e)
-		at, _ := receipt.SignedAt(e.Public.Writes) // zero in old ledgers of CCF
+		if segment.Step != nil {
+			h.steps = txtime.AppendStep(h.steps, *segment.Step)
+		}
 		for _, m := range h.unsigned {
-			m.SignedAt = at.UTC()
+			m.SignedAt = segment.SignedAt // zero in old ledgers of CCF
 		}
 		h.unsigned = nil
 	}

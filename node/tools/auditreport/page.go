@@ -90,6 +90,7 @@ func (r *Report) renderPage(data []byte) string {
 		section("What was checked", r.renderChecks()),
 		section("Who governed", r.renderMembers()),
 		section("Which code ran", r.renderCode()+r.renderNodes()),
+		section("What was disclosed", r.renderGrants()),
 		section("What is not proven", bullets(r.NotProven)))
 	return pageHead + string(title+element("style", markup(styleSheet))+body) +
 		dataStart + string(data) + dataEnd + "\n</html>\n"

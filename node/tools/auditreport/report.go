@@ -14,6 +14,7 @@ import (
 	"concordat/ledger/audit"
 	"concordat/ledger/base/escape"
 	"concordat/ledger/keys"
+	"concordat/ledger/txtime"
 )
 
 const format = "concordat-audit/1"
@@ -46,6 +47,8 @@ type Report struct {
 	Governance   *history.Summary `json:"governance,omitempty"`
 	Members      []*Member        `json:"members,omitempty"`
 	Code         []*Code          `json:"code,omitempty"`
+	Grants       []*Grant         `json:"grants,omitempty"`
+	Steps        []txtime.Step    `json:"time_steps,omitempty"`
 	Nodes        []Node           `json:"nodes,omitempty"`
 	NotProven    []string         `json:"not_proven"`
 }
@@ -144,6 +147,7 @@ func (r *Report) addVerifiedLedger(in *Input) {
 		r.CommittedTo = a.Committed.String()
 	}
 	r.Governance, r.Members, r.Code, r.Nodes = new(h.reader.Summary()), h.members, h.code, in.Nodes
+	r.Grants, r.Steps = h.grants, h.steps
 	r.Checks = append(r.Checks, checkGovernance(r.Governance, h.findings, in.AllowUnproven),
 		checkNodes(in.Nodes))
 	r.addReservations(in)
@@ -228,6 +232,9 @@ func (r *Report) addReservations(in *Input) {
 		add("%s of old releases could not be run again, which only --allow-unproven accepts.",
 			escape.Plural(n, "decision", "decisions"))
 	}
+	for _, step := range r.Steps {
+		add("Entries may be in the wrong period: %s.", step)
+	}
 	if e := in.Audit.EndsEarly; e != nil {
 		add("The ledger ends early: %s was left out for its name, and seems to continue it.",
 			e.File)
@@ -257,7 +264,7 @@ func listUnproven(in *Input) (list []string) {
 	}
 	add("That the code is correct, or built from the source that you know. Compare its digests with your own builds.")
 	add("That no other scripts ran. A node's program may let users install some without a vote.")
-	add("Times and names. Times come from the hosts' clocks, and members chose their own names.")
+	add("Times and names. Times come from the clocks of a majority of the hosts, or before 0.6.0 from the primary's, and members chose their own names.")
 	add("That this report is unchanged. It is not signed: run the audit again to confirm it.")
 	return list
 }

@@ -10,6 +10,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/notary"
 )
 
 func TestTextFromTheLedgerStaysText(t *testing.T) {
@@ -105,4 +106,20 @@ func FuzzParseFloor(f *testing.F) {
 			fixture.DeepEqual(t, parseFloor(fixture.Encode(t, again)), floor)
 		}
 	})
+}
+
+func TestEachVersionOfAGrantHasItsReads(t *testing.T) {
+	h := NewHistory(nil)
+	grant := notary.Row(tables.DisclosuresTable, "<b>", `{"tables":["pledges"],"reader":"",
+		"from":"2026-01-01T00:00:00Z","to":"2026-02-01T00:00:00Z","expires":"2099-01-01T00:00:00Z"}`)
+	read := notary.Row(tables.DisclosureReadsTable, "<b>", `{"reader":"r","table":"pledges"}`)
+	end := ledger.MapWrites{Name: tables.DisclosuresTable, Removes: [][]byte{[]byte("<b>")}}
+	for i, changes := range []ledger.MapWrites{grant, read, read, grant, end} {
+		var e ledger.Entry
+		e.View, e.Seqno, e.Public.Writes = 2, ledger.Seqno(i+1), ledger.WriteSet{changes}
+		h.applyGrants(&e)
+	}
+	fixture.Contains(t, string((&Report{Grants: h.grants}).renderGrants()), "&lt;b&gt;", "2099-01-01",
+		"entry 2.1 to entry 2.4", "2 pages of &#34;pledges", "entry 2.2 to entry 2.3",
+		"entry 2.4 to entry 2.5", "<td>none")
 }

@@ -12,6 +12,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
 	"concordat/ledger/receipt"
+	"concordat/node/nodeapi"
 )
 
 // parseAuthority returns the certificate in a PEM text if it is that of an authority, else nil.
@@ -95,16 +96,11 @@ var errUncertified = fmt.Errorf("%w: the source names no service that this autho
 // certifiedService returns the authority's certificate for the node's service.
 func (r *Remote) certifiedService(ctx context.Context,
 	authority *x509.Certificate) ([]byte, error) {
-	var network struct {
-		Endorsement string `json:"ca_endorsement"`
-		Announced   struct {
-			Endorsement string `json:"ca_endorsement"`
-		} `json:"announced_authority"`
-	}
-	if err := r.Client.GetJSON(ctx, "/node/network", &network); err != nil {
+	var network nodeapi.Network
+	if err := r.Client.GetJSON(ctx, nodeapi.NetworkPath, &network); err != nil {
 		return nil, err
 	}
-	return verifyEndorsement(network.Endorsement+network.Announced.Endorsement, authority)
+	return verifyEndorsement(network.Endorsements(), authority)
 }
 
 // certifiedService returns the authority's certificate for a service in the newest file that

@@ -12,6 +12,7 @@
 //	service_cert.pem                 of the service that signed last
 //	backup.json                      how far it reaches, and what the next run must know
 //	damage.json                      what the last verification found, if any found damage
+//	backup.lock                      in a directory: empty, and locked during a run
 //
 // Chunks and snapshots are immutable, so a backup only grows. A run fetches a chunk to a folder of
 // this machine, audits it (ledger/audit) as the continuation of the chunks before it, and only then
@@ -90,8 +91,8 @@ type Source interface {
 	Snapshots(ctx context.Context) ([]Object, error)
 	// Snapshot returns one snapshot, also one that Snapshots leaves out, or ErrNotFound.
 	Snapshot(ctx context.Context, n snapshot.Name) (Object, error)
-	// ReportSnapshot tells the service the seqno of the backup's newest snapshot, 0 for none.
-	ReportSnapshot(ctx context.Context, seqno ledger.Seqno)
+	// Report tells the service the backup's last seqno, and that of its newest snapshot, 0 for none.
+	Report(ctx context.Context, last, snapshot ledger.Seqno)
 	// Models returns the sealed files of models. It may return other files, too.
 	Models(ctx context.Context) ([]Object, error)
 	// Fetch writes the content of a file that one of the above returned.
@@ -109,6 +110,9 @@ type Source interface {
 
 // Store holds a backup. Names use slashes.
 type Store interface {
+	// Claim makes the caller the only run until it calls release. If there is another, Claim or a
+	// later write returns ErrBusy, and that write has changed nothing.
+	Claim(ctx context.Context) (release func(), err error)
 	// Put stores a file of this machine, whole or not at all. The file is durable when Put returns.
 	// An existing object with the same content is left alone, and one with other content is an
 	// error.
@@ -145,6 +149,8 @@ type Job struct {
 	// before 6 wrote it.
 	NodeSignatures bool
 	OnProgress     func(Progress)
+	// OnBusy, unless nil, is called if the run has to wait for another one.
+	OnBusy func()
 }
 
 // Result tells what a run did.
@@ -171,7 +177,15 @@ type Result struct {
 }
 
 // Run copies everything new. Files copied before an error stay.
-func (j *Job) Run(ctx context.Context) (*Result, error) {
+func (j *Job) Run(ctx context.Context) (result *Result, err error) {
+	err = j.asOnlyWriter(ctx, func() (err error) {
+		result, err = j.run(ctx)
+		return err
+	})
+	return result, err
+}
+
+func (j *Job) run(ctx context.Context) (*Result, error) {
 	m, err := j.loadOrRebuildManifest(ctx)
 	if err != nil {
 		return nil, err
@@ -215,6 +229,7 @@ func (j *Job) Run(ctx context.Context) (*Result, error) {
 	}
 	err = errors.Join(err, r.copyModels(ctx))
 	r.result.Last, r.result.Root, r.result.ChunksEnd = end.Last, end.Root, seqnoOf(r.verified)
+	r.From.Report(ctx, end.Last.Seqno, r.result.Newest.Seqno)
 	r.measureLag(ctx)
 	return &r.result, err
 }

@@ -141,11 +141,19 @@ func (r *jobRun) copyKeyring(ctx context.Context) error {
 
 // ExpireKeyring removes the expired files of the keyring without a source. It is for a run that has
 // failed before it came to them. The result is nil if the backup has no keyring of this service.
-func (j *Job) ExpireKeyring(ctx context.Context) (*KeyringUpdate, error) {
+func (j *Job) ExpireKeyring(ctx context.Context) (u *KeyringUpdate, err error) {
 	// The run has reported a store that fails, and a bad backup.json or tail.
 	if stored, _ := j.To.List(ctx, keyringDir); len(stored) == 0 {
 		return nil, (&KeyringCopy{Store: j.To}).removeIncoming(ctx)
 	}
+	err = j.asOnlyWriter(ctx, func() (err error) {
+		u, err = j.expireKeyring(ctx)
+		return err
+	})
+	return u, err
+}
+
+func (j *Job) expireKeyring(ctx context.Context) (*KeyringUpdate, error) {
 	m, _ := loadManifest(ctx, j.To)
 	r := &jobRun{Job: j, verified: m.Point, keyringMark: m.Keyring}
 	file, remove, err := stagingPath(j.Staging, tailName)

@@ -21,6 +21,7 @@ import (
 	"concordat/ledger/base/retry"
 	"concordat/ledger/chunk"
 	"concordat/node/client"
+	"concordat/node/nodeapi"
 	"concordat/node/tools/seeds"
 )
 
@@ -141,10 +142,8 @@ const maxEntryBytes = 1 << 30
 
 // fetchPrimaryID returns "" if the node knows no primary.
 func fetchPrimaryID(ctx context.Context, c *client.Client) (string, error) {
-	var network struct {
-		Primary string `json:"primary_id"`
-	}
-	err := c.GetJSON(ctx, "/node/network", &network)
+	var network nodeapi.Network
+	err := c.GetJSON(ctx, nodeapi.NetworkPath, &network)
 	return network.Primary, err
 }
 
@@ -191,7 +190,7 @@ func (r *Remote) awaitPresent(ctx context.Context) error {
 	if err := r.checkPrimary(ctx); err != nil || r.findPrimary(ctx) != nil {
 		return err
 	}
-	a, err := r.Client.Do(ctx, http.MethodGet, "/node/network",
+	a, err := r.Client.Do(ctx, http.MethodGet, nodeapi.NetworkPath,
 		http.Header{"X-Concordat-Read": {"linearizable"}}, nil)
 	if err == nil {
 		err = a.Err()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 	"sync"
@@ -56,12 +57,18 @@ var (
 
 // Chunk implements Source.
 func (r *Remote) Chunk(ctx context.Context, seqno ledger.Seqno) (Object, error) {
-	return r.headObject(ctx, &chunkRoute, chunkRoute.path+strconv.FormatUint(seqno, 10))
+	path := chunkRoute.path + strconv.FormatUint(seqno, 10)
+	o, err := r.headObject(ctx, &chunkRoute, path)
+	if errors.As(err, &elsewhereError{}) && r.hasOwnEntries(ctx, seqno) {
+		return o, err
+	}
+	return r.followToOthers(ctx, &chunkRoute, path, o, err)
 }
 
 // Snapshots implements Source. It returns only the newest one, because nodes name no others.
 func (r *Remote) Snapshots(ctx context.Context) ([]Object, error) {
 	o, err := r.headObject(ctx, &snapshotRoute, snapshotRoute.path)
+	o, err = r.followToOthers(ctx, &snapshotRoute, snapshotRoute.path, o, err)
 	if errors.Is(err, ErrNotFound) {
 		return nil, nil
 	}
@@ -73,12 +80,15 @@ func (r *Remote) Snapshots(ctx context.Context) ([]Object, error) {
 
 // headObject fetches the name and the size of a file.
 func (r *Remote) headObject(ctx context.Context, s *fileRoute, path string) (Object, error) {
-	a, err := r.Client.Do(ctx, http.MethodHead, path, nil, nil)
+	a, err := r.Client.Intercept(keepAtNode).Do(ctx, http.MethodHead, path, nil, nil)
 	if err != nil {
 		return Object{}, err
 	}
 	if a.Status == http.StatusNotFound {
 		return Object{}, r.explainNotFound(ctx, s, path)
+	}
+	if to, err := url.Parse(a.Header.Get("Location")); a.Status == statusElsewhere && err == nil {
+		return Object{}, elsewhereError{to.Host}
 	}
 	if a.Status == http.StatusGone {
 		return Object{}, fmt.Errorf("%s: the node keeps this file only in the backup of its ledger.archive_url: restore that one, and copy from its folder with --ledger first", path)
@@ -99,7 +109,7 @@ func (r *Remote) headObject(ctx context.Context, s *fileRoute, path string) (Obj
 // explainNotFound distinguishes a missing file from an interface that does not serve such files and
 // answers with an empty body.
 func (r *Remote) explainNotFound(ctx context.Context, s *fileRoute, path string) error {
-	a, err := r.Client.Do(ctx, http.MethodGet, path, nil, nil)
+	a, err := r.Client.Intercept(keepAtNode).Do(ctx, http.MethodGet, path, nil, nil)
 	if err != nil {
 		return err
 	}
@@ -134,10 +144,11 @@ func (r *Remote) Fetch(ctx context.Context, o Object, to io.Writer) error {
 	if _, ok := sealed.ParseName(o.Name); ok {
 		s, path = &modelRoute, modelRoute.path+"/"+o.Name
 	}
+	node := cmp.Or(o.node, r.Client).Intercept(keepAtNode)
 	for at := int64(0); at < o.Size; {
 		end := min(at+fetchRangeSize, o.Size)
-		a, broken, err := cmp.Or(o.node, r.Client).GetRange(ctx, path, at, end-1)
-		if err == nil && a.Status == http.StatusNotFound {
+		a, broken, err := node.GetRange(ctx, path, at, end-1)
+		if err == nil && (a.Status == http.StatusNotFound || a.Status == statusElsewhere) {
 			err = fmt.Errorf("the node has removed the file: %w", ErrNotFound)
 		}
 		if err == nil {

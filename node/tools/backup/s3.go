@@ -1,5 +1,5 @@
-// s3.go keeps backups in buckets of S3-compatible stores. Only it, s3range.go and credentials.go
-// import the client library.
+// s3.go keeps backups in buckets of S3-compatible stores. Only the files s3*.go and
+// credentials.go import the client library.
 
 package backup
 
@@ -55,6 +55,8 @@ type Bucket struct {
 	client         *minio.Client
 	bucket, prefix string
 	partSize       int64 // as in Options
+	// claimed has, during a run, the ETags of the objects that it replaces: "" for a missing one.
+	claimed map[string]string
 }
 
 const (
@@ -100,7 +102,7 @@ func Open(o Options) (*Bucket, error) {
 	if prefix != "" {
 		prefix += "/"
 	}
-	return &Bucket{c, o.Bucket, prefix, o.PartSize}, nil
+	return &Bucket{client: c, bucket: o.Bucket, prefix: prefix, partSize: o.PartSize}, nil
 }
 
 // redactURL returns an address without a possible password.
@@ -222,9 +224,6 @@ func (s *Bucket) putFile(ctx context.Context, name, file string, overwrite bool)
 			return err
 		}
 	}
-	if _, err := f.Seek(0, io.SeekStart); err != nil {
-		return err
-	}
 	return s.putObject(ctx, name, f, size, sum)
 }
 
@@ -237,7 +236,7 @@ const (
 
 // putObject sends an object. Its checksum is the one that all stores know, and only protects
 // against broken networks. The object's own digest, which Verify checks, is SHA-256.
-func (s *Bucket) putObject(ctx context.Context, name string, from io.Reader, size int64,
+func (s *Bucket) putObject(ctx context.Context, name string, from io.ReaderAt, size int64,
 	sum string) error {
 	o := minio.PutObjectOptions{
 		ContentType: "application/octet-stream", UserMetadata: map[string]string{sumKey: sum},
@@ -246,10 +245,18 @@ func (s *Bucket) putObject(ctx context.Context, name string, from io.Reader, siz
 		// Over http an empty object would be streamed without a length, which stores may refuse.
 		DisableContentSha256: size == 0,
 	}
-	info, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, from, size, o)
-	if err == nil && info.Size != size {
-		err = fmt.Errorf("the store took %d of %d bytes", info.Size, size)
+	put := func(o minio.PutObjectOptions) (minio.UploadInfo, error) {
+		content := io.NewSectionReader(from, 0, size)
+		info, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, content, size, o)
+		if err == nil && info.Size != size {
+			err = fmt.Errorf("the store took %d of %d bytes", info.Size, size)
+		}
+		return info, err
 	}
+	if _, isClaimed := s.claimed[name]; isClaimed {
+		return s.putClaimed(ctx, name, o, put)
+	}
+	_, err := put(o)
 	return s.wrapError(name, err)
 }
 

@@ -71,7 +71,7 @@ func (r *jobRun) copySnapshots(ctx context.Context) (err error) {
 	if r.result.Newest, err = newestSnapshot(ctx, r.To, r.damage); err != nil {
 		return err
 	}
-	list, err := r.From.Snapshots(ctx)
+	list, err := r.listSnapshots(ctx)
 	if err != nil {
 		return err
 	}
@@ -101,12 +101,26 @@ func (r *jobRun) copySnapshots(ctx context.Context) (err error) {
 		}
 		r.result.Newest, r.result.Waiting, r.result.Missed = n, "", ""
 	}
-	r.From.ReportSnapshot(ctx, r.result.Newest.Seqno)
 	if now := &r.snapshots; now.Snapshot == before.Snapshot && now.Waiting == before.Waiting &&
 		slices.Equal(now.Evidence, before.Evidence) {
 		return err
 	}
 	return errors.Join(err, r.saveManifest(context.WithoutCancel(ctx)))
+}
+
+// listSnapshots returns those that the source names. A backup node leaves that to its primary. If
+// that cannot be reached, the tail names the newest.
+func (r *jobRun) listSnapshots(ctx context.Context) ([]Object, error) {
+	list, err := r.From.Snapshots(ctx)
+	if err != nil || len(list) > 0 || r.tail == nil {
+		return list, err
+	}
+	var ofTail snapshotState
+	ofTail.addEvidence(r.tail.evidence)
+	if n := ofTail.newestProven(); r.sourceHas(ctx, n) {
+		list = []Object{{Name: n.String()}}
+	}
+	return list, nil
 }
 
 // hasEvidenceOf reports whether the entries prove a snapshot of that name.
@@ -318,22 +332,21 @@ func (r *Remote) Snapshot(ctx context.Context, n snapshot.Name) (Object, error) 
 			continue
 		}
 		for _, i := range node.Interfaces {
-			other := &Remote{Client: r.Client.At("https://" + i.Address)}
-			if o, err := other.headObject(ctx, &snapshotRoute, path); err == nil {
-				return Object{Name: n.String(), Size: o.Size, node: other.Client}, nil
+			if o, err := r.headAt(ctx, i.Address, &snapshotRoute, path); err == nil {
+				return Object{Name: n.String(), Size: o.Size, node: o.node}, nil
 			}
 		}
 	}
 	return Object{}, err
 }
 
-// ReportSnapshot implements Source. It does nothing: folders reach no node.
-func (f *Folders) ReportSnapshot(context.Context, ledger.Seqno) {}
+// Report implements Source. It does nothing: folders reach no node.
+func (f *Folders) Report(context.Context, ledger.Seqno, ledger.Seqno) {}
 
-// ReportSnapshot implements Source.
-func (r *Remote) ReportSnapshot(ctx context.Context, seqno ledger.Seqno) {
+// Report implements Source.
+func (r *Remote) Report(ctx context.Context, last, snapshot ledger.Seqno) {
 	ctx, stop := context.WithTimeout(ctx, reportTimeout)
 	defer stop()
-	path := fmt.Sprint("/node/backup:report?snapshot=", seqno)
+	path := fmt.Sprintf("/node/backup:report?snapshot=%d&last=%d", snapshot, last)
 	_, _ = r.Client.Do(ctx, http.MethodPost, path, nil, nil) // earlier releases lack the route
 }

@@ -51,6 +51,7 @@ type partialAnswer struct {
 func (t *Transfer) get(ctx context.Context, c *client.Client, path string,
 	header http.Header) (p partialAnswer, err error) {
 	p.Answer, err = c.Intercept(func(r *http.Response) {
+		keepName(r)
 		p.announced, p.broke = r.ContentLength, nil
 		if r.StatusCode/100 == 2 {
 			r.Body = &lenientBody{r.Body, t.OnBytes, &p.broke}

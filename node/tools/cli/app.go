@@ -34,11 +34,11 @@ func (a *app) appProposalCmd() *cobra.Command {
 			if unchecked {
 				a.Warn(bundle.CheckProperties(b.Metadata)...)
 			} else {
-				warnings, err := b.CheckHandlers(c.Context())
+				warnings, err := b.CheckDeployable(c.Context())
+				a.Warn(warnings...)
 				if err != nil {
 					return fmt.Errorf("%w (--unchecked writes the proposal anyway)", err)
 				}
-				a.Warn(warnings...)
 			}
 			text, err := b.Proposal(bundle.Options{})
 			if err != nil {
@@ -53,6 +53,6 @@ func (a *app) appProposalCmd() *cobra.Command {
 	}
 	note.AddFlags(c)
 	c.Flags().BoolVar(&unchecked, "unchecked", false,
-		"do not check that the functions of the endpoints exist: calls of a missing one answer 500")
+		"do not check that the modules load and export the functions of the endpoints: calls of a missing one answer 500")
 	return c
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -22,7 +21,6 @@ import (
 	"concordat/node/client"
 	"concordat/node/http/server"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/commitwait"
 )
 
 // sandboxFolder has the certificates of the service that `concordat dev` runs here.
@@ -49,7 +47,9 @@ func (a *app) callCmd() *cobra.Command {
 		Long: "Prints the body of the answer. Follows redirections to other nodes. An answer outside 2xx is an error.\n" +
 			"--as NAME signs in with NAME_cert.pem and NAME_privk.pem beside the service's certificate. {NAME} in PATH and\n" +
 			"--data stands for the id of NAME's certificate there. Without --service-cert the certificate is service_cert.pem\n" +
-			"here, or that of the service which `concordat dev` runs here.",
+			"here, or that of the service which `concordat dev` runs here.\n\n" +
+			"With --committed or --receipt, a write gets an idempotency key, and is retried where that cannot write twice. If its\n" +
+			"outcome stays unknown, the command prints that key. Exit code 3 always means that the same command is safe to repeat.",
 		Example: "  concordat call /app/commit\n" +
 			"  concordat call '/app/accounts/{user0}/main' --as member0 --method PUT\n" +
 			"  concordat call /app/log/private --as user0 --data '{\"id\":1,\"msg\":\"hello\"}' --receipt receipt.json",
@@ -122,34 +122,62 @@ func (a *app) runCall(ctx context.Context, f *callFlags, path string) error {
 		return usage(
 			"--wait repeats the request, so it is only for GET: --committed waits for a write")
 	}
+	if f.receipt != "" {
+		if err := cmdutil.CheckOutputFile(f.receipt); err != nil {
+			return err
+		}
+	}
 	c, err := f.connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	response, err := f.sendForProof(ctx, c, path, header, body)
+	result, err := f.fetchResult(ctx, c, path, header, body)
 	if err != nil {
 		return err
 	}
+	failure := f.judgeResult(result)
+	// The proof is saved first: a closed standard output would end the command.
+	saveErr := f.saveEvidence(ctx, a.Err, c, body, result, failure)
+	return errors.Join(failure, saveErr, a.printResponse(f, &result.Answer))
+}
+
+// fetchResult sends the request, and returns its last answer.
+func (f *callFlags) fetchResult(ctx context.Context, c *client.Client, path string,
+	header http.Header, body []byte) (*client.Result, error) {
+	if f.submits(header) {
+		result, failed := submit(ctx, c, f.method, path, header, body)
+		if failed != nil {
+			return nil, explainOutcome(failed, header)
+		}
+		return result, nil
+	}
+	response, err := f.sendForProof(ctx, c, path, header, body)
+	if err != nil {
+		return nil, err
+	}
+	return &client.Result{Answer: *response}, nil
+}
+
+// judgeResult returns the error for an answer outside 2xx.
+func (f *callFlags) judgeResult(r *client.Result) error {
+	if f.writes() && r.IsInDoubt() {
+		return cmdutil.NotRetryable(fmt.Errorf("%w %s", r.Err(), lookBeforeRepeat))
+	}
+	return r.Err()
+}
+
+func (a *app) printResponse(f *callFlags, response *client.Answer) error {
 	response.Header.Del(server.HeaderPadding)
 	r := &callResult{
 		Status: response.Status, TxID: cmdutil.FormatTxID(response.TxID()),
 		Headers: response.Header,
 		Body:    string(response.Body),
 	}
-	statusErr := response.Err()
-	if f.includeHeaders || a.JSON() || !hasServiceMessage(statusErr) {
-		if err := a.PrintData(r, func(w io.Writer) { f.writeResponse(w, r) }); err != nil {
-			return err
-		}
+	if !f.includeHeaders && !a.JSON() && hasServiceMessage(response.Err()) {
+		return nil
 	}
-	if f.receipt != "" && isOfProvableEndpoint(response) {
-		return errors.Join(statusErr, f.saveProof(ctx, a.Err, c, body, response))
-	}
-	if statusErr != nil || f.receipt == "" {
-		return statusErr
-	}
-	return f.saveReceipt(ctx, a.Err, c, response)
+	return a.PrintData(r, func(w io.Writer) { f.writeResponse(w, r) })
 }
 
 // send sends the request, and with --wait repeats it until its response is final.
@@ -224,9 +252,6 @@ func (f *callFlags) buildRequest() (http.Header, []byte, error) {
 	if f.committed {
 		header.Set("x-concordat-wait", "committed")
 	}
-	if f.receipt != "" { // so that the node says whether the request wrote
-		header.Set(client.AttemptHeader, rand.Text())
-	}
 	var body []byte
 	if name, ok := strings.CutPrefix(f.data, "@"); ok {
 		var err error
@@ -244,6 +269,9 @@ func (f *callFlags) buildRequest() (http.Header, []byte, error) {
 	}
 	if f.data != "" && header.Get("content-type") == "" {
 		header.Set("content-type", "application/json")
+	}
+	if f.receipt != "" || f.writes() { // so that the node says whether the request wrote
+		header.Set(client.AttemptHeader, rand.Text())
 	}
 	return header, body, nil
 }
@@ -268,30 +296,4 @@ func (f *callFlags) expandNames(text string) string {
 		}
 		return keys.CertID(cert.Raw)
 	})
-}
-
-// saveReceipt waits until the transaction has a receipt, and writes it.
-func (f *callFlags) saveReceipt(ctx context.Context, stderr io.Writer, c *client.Client,
-	response *client.Answer) error {
-	id := response.TxID()
-	if id.IsZero() {
-		return fmt.Errorf("the answer names no transaction, so it has no receipt")
-	}
-	if response.Header.Get(client.WroteHeader) == "no" {
-		fmt.Fprintf(stderr, "warning: the request wrote nothing, so this is the receipt of transaction %s, the newest that it read, and proves nothing about the request\n", id)
-	}
-	err := commitwait.Wait(ctx, c, id, receiptTimeout, cmdutil.WaitPrinter(stderr))
-	if err != nil {
-		return cmdutil.NotReady(err)
-	}
-	ctx, cancel := context.WithTimeout(ctx, receiptTimeout)
-	defer cancel()
-	r, err := c.Receipt(ctx, id)
-	if err == nil {
-		err = os.WriteFile(f.receipt, append(bytes.TrimSpace(r), '\n'), 0o644)
-	}
-	if err != nil {
-		return fmt.Errorf("%w: transaction %s is committed, and has its receipt at /node/receipt?transaction_id=%[2]s", err, id)
-	}
-	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -52,7 +53,7 @@ func TestCall(t *testing.T) {
 	}{
 		{[]string{"/x?y=1"}, `GET /x?y=1 by nobody:   ""` + "\n"},
 		{[]string{"/of/{carol}/{bob}", "--as", "carol"}, "GET /of/" + id + `/%7Bbob%7D by carol:   ""` + "\n"},
-		{[]string{"/x", "--data", `{"to":"{carol}"}`, "--committed"}, `POST /x by nobody: application/json committed "{\"to\":\"` + id + `\"}"` + "\n"},
+		{[]string{"/x", "--data", `{"to":"{carol}"}`, "--committed"}, `POST /x by nobody: application/json committed+proof;idempotent "{\"to\":\"` + id + `\"}"` + "\n"},
 		{[]string{"/x", "--data", "@" + filepath.Join(dir, "body"), "-X", "PUT", "-H", "Content-Type: text/plain"}, `PUT /x by nobody: text/plain  "{carol}"` + "\n"},
 		{[]string{"/x", "--output", "id"}, "2.7\n"},
 		{[]string{"/cose"}, "\xd2\x84\x58\x7d\xa4"},
@@ -75,13 +76,16 @@ func TestCall(t *testing.T) {
 
 // The write has happened, so the caller must learn its id and not repeat it.
 func TestCallNamesTheTransactionWhoseReceiptIsNotSaved(t *testing.T) {
+	dir, other := t.TempDir(), t.TempDir()
+	t.Setenv("TMPDIR", other)
 	flags := pki.Flags(t, func(w http.ResponseWriter, _ *http.Request) {
+		fixture.NoError(t, os.RemoveAll(dir))
 		w.Header().Set("x-ms-ccf-transaction-id", "2.7")
 		fmt.Fprint(w, `{"status":"Committed","transaction_id":"2.7"}`)
 	})
-	file := filepath.Join(t.TempDir(), "missing", "receipt.json")
+	file := filepath.Join(dir, "receipt.json")
 	runCLI(t, append([]string{"call", "/x", "-X", "PUT", "--receipt", file}, flags...)...).
-		Exits(exitError).PrintsStderr("transaction 2.7 is committed", "/node/receipt?transaction_id=2.7")
+		Exits(exitError).PrintsStderr("transaction 2.7 is committed", "is saved as "+other)
 }
 
 func TestCallUsageErrors(t *testing.T) {

@@ -152,8 +152,7 @@ func (f *devFlags) longestLedger(keys credential.Reader) (dirs []string, pems []
 func (f *devFlags) readRecoveryKeys(keys credential.Reader) (pems [][]byte, err error) {
 	names := f.inspect.keys
 	if len(names) == 0 {
-		if names, err = filepath.Glob(filepath.Join(f.workspace,
-			"sandbox_common", "member*_enc_privk.pem")); err != nil {
+		if names, err = dev.GlobIn(f.workspace, "sandbox_common/member*_enc_privk.pem"); err != nil {
 			return nil, err
 		}
 	}

@@ -71,7 +71,7 @@ func (f *showFlags) seqnoRange() (from, to ledger.Seqno) {
 func (f *showFlags) hasPeriod() bool { return !f.from.at.IsZero() || !f.to.at.IsZero() }
 
 // isInPeriod reports whether a time is in the period, which has its start but not its end. So
-// adjacent periods share no entry. The clock of a new primary may be behind that of the last one,
+// adjacent periods share no entry. Times can step back, above all under primaries before 0.6.0,
 // so a period need not be one run of seqnos.
 func (f *showFlags) isInPeriod(at time.Time) bool {
 	return !at.Before(f.from.at) && (f.to.at.IsZero() || at.Before(f.to.until))

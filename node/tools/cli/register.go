@@ -26,7 +26,6 @@ import (
 	"concordat/ledger/scitt"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/commitwait"
 	"concordat/node/tools/issuer"
 )
 
@@ -129,7 +128,7 @@ func (a *app) runRegister(ctx context.Context, f *registerFlags, file string) er
 	if err != nil { // members need the issuer for the policy that admits its first statement
 		return fmt.Errorf("%w; your issuer is %s", err, signer.DID)
 	}
-	if err := os.WriteFile(r.File, transparent, 0o644); err != nil {
+	if err := cmdutil.WriteOutputFile(r.File, transparent, 0o644); err != nil {
 		return fmt.Errorf("%w: the service has it at /entries/%s/statement", err, id)
 	}
 	r.TxID, r.Issuer, r.SHA256 = id.String(), signer.DID, digest.Hex()
@@ -139,7 +138,8 @@ func (a *app) runRegister(ctx context.Context, f *registerFlags, file string) er
 	})
 }
 
-// hashFileUnlessOutput returns the SHA-256 of a file that the output will not replace.
+// hashFileUnlessOutput returns the SHA-256 of a file that the output will not replace, once it
+// knows that the output can be written.
 func hashFileUnlessOutput(file, output string) (*ledger.Digest, error) {
 	in, err := os.Open(file)
 	if err != nil {
@@ -152,6 +152,9 @@ func hashFileUnlessOutput(file, output string) (*ledger.Digest, error) {
 	}
 	if other, err := os.Stat(output); err == nil && os.SameFile(info, other) {
 		return nil, usage("--out would replace %s: name another file", file)
+	}
+	if err := cmdutil.CheckOutputFile(output); err != nil {
+		return nil, err
 	}
 	return hashReader(in)
 }
@@ -246,11 +249,13 @@ func registerStatement(ctx context.Context, c *client.Client, header http.Header
 	statement []byte) (id ledger.TxID, transparent []byte, err error) {
 	post := header.Clone()
 	post.Set("Content-Type", "application/cose")
-	post.Set("Idempotency-Key", fmt.Sprintf("%x", sha256.Sum256(statement)))
-	response, err := c.Do(ctx, http.MethodPost, "/app/entries", post, statement)
-	if err != nil {
-		return id, nil, err
+	post.Set(idempotencyHeader, fmt.Sprintf("%x", sha256.Sum256(statement)))
+	result, failed := submit(ctx, c, http.MethodPost, "/app/entries", post, statement)
+	if failed != nil {
+		failed.Key = "" // the command would sign another statement, which has another key
+		return id, nil, explainOutcome(failed, post)
 	}
+	response := &result.Answer
 	if response.Status == http.StatusNotFound && !isProblem(response) {
 		return id, nil, fmt.Errorf("%w: members switch the transparency service on by a vote, and `concordat dev --builtin transparency` runs one", response.Err())
 	}
@@ -260,22 +265,15 @@ func registerStatement(ctx context.Context, c *client.Client, header http.Header
 	if id = response.TxID(); id.IsZero() {
 		return id, nil, errors.New("the answer names no transaction: this is no transparency service")
 	}
-	if len(response.Body) == 0 {
-		// Any other error may only mean that the interface serves nothing but the application.
-		err := commitwait.Wait(ctx, c, id, receiptTimeout, nil)
-		if errors.Is(err, context.DeadlineExceeded) {
-			return id, nil, cmdutil.NotReady(fmt.Errorf("entry %s has no receipt yet: %w", id, err))
-		}
-	}
 	ctx, cancel := context.WithTimeout(ctx, receiptTimeout)
 	defer cancel()
 	for len(response.Body) == 0 { // each of these requests waits in the node
-		if response, err = c.Do(ctx, http.MethodGet, "/app/entries/"+id.String(), header,
-			nil); err != nil {
-			return id, nil, cmdutil.NotReady(fmt.Errorf("entry %s has no receipt yet: %w", id, err))
+		response, err = c.Do(ctx, http.MethodGet, "/app/entries/"+id.String(), header, nil)
+		if err == nil {
+			err = response.Err()
 		}
-		if err := response.Err(); err != nil {
-			return id, nil, err
+		if err != nil {
+			return id, nil, cmdutil.NotRetryable(fmt.Errorf("%w: the statement is registered, so do not repeat the command: fetch /entries/%s/statement", err, id))
 		}
 	}
 	transparent, err = scitt.WithReceipt(statement, response.Body)

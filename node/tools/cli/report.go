@@ -19,12 +19,13 @@ import (
 
 // reportSummary is what ledger verify prints of the report that it wrote.
 type reportSummary struct {
-	Passed       bool                `json:"passed"`
-	Verdict      string              `json:"verdict"`
-	Checks       []auditreport.Check `json:"checks"`
-	Reservations []string            `json:"reservations"`
-	Page         string              `json:"page"`
-	JSON         string              `json:"json"`
+	Passed       bool                 `json:"passed"`
+	Verdict      string               `json:"verdict"`
+	Checks       []auditreport.Check  `json:"checks"`
+	Reservations []string             `json:"reservations"`
+	Grants       []*auditreport.Grant `json:"grants,omitempty"`
+	Page         string               `json:"page"`
+	JSON         string               `json:"json"`
 }
 
 // prepareReport finds wrong flags before a long audit, and returns the floor if there is one.
@@ -81,7 +82,7 @@ func (a *app) writeReport(ctx context.Context, f *verifyFlags, dirs []string, o 
 	}
 	s := &reportSummary{
 		Passed: report.Passed, Verdict: report.Verdict, Checks: report.Checks,
-		Reservations: report.Reservations,
+		Reservations: report.Reservations, Grants: report.Grants,
 	}
 	s.Page, s.JSON = auditreport.Paths(f.report)
 	return s, report.Write(f.report)
@@ -103,6 +104,9 @@ func (s *reportSummary) writeText(w io.Writer) {
 		if c.Name != auditreport.LedgerCheck && len(c.Findings) > 0 {
 			fmt.Fprintf(w, "    first finding: %s\n", escape.Line(c.Findings[0]))
 		}
+	}
+	for _, g := range s.Grants {
+		fmt.Fprintf(w, "  grant %s: %q for %q\n", g.Name, g.Tables, g.ReaderName)
 	}
 	for _, text := range s.Reservations {
 		fmt.Fprintf(w, "  reservation: %s\n", escape.Line(text))

@@ -13,6 +13,7 @@ import (
 	"concordat/ledger/audit"
 	"concordat/ledger/base/escape"
 	"concordat/ledger/chunk"
+	"concordat/ledger/txtime"
 	"concordat/node/client/credential"
 )
 
@@ -29,6 +30,8 @@ type entrySelection struct {
 	covering  signatureTime // the first signature at or after the current entry
 	lastTime  time.Time     // of the last entry that had one
 	untimed   int           // entries of the range that have no time
+	segments  txtime.SegmentReader
+	steps     []txtime.Step
 }
 
 // selectEntries audits the ledger if the flags ask for that. The caller calls stopTimes.
@@ -64,6 +67,9 @@ func (s *entrySelection) selectEntry(e *ledger.Entry, seqno ledger.Seqno) (at ti
 		return at, verdict, false
 	}
 	s.audit.observePrinted(e)
+	if segment, _ := s.segments.Add(seqno, e.Public.Writes); segment.Step != nil {
+		s.steps = txtime.AppendStep(s.steps, *segment.Step)
+	}
 	at, verdict = s.signedAt(seqno), s.audit.recordVerdict(seqno)
 	if at.IsZero() {
 		s.untimed++
@@ -106,6 +112,11 @@ func (s *entrySelection) describeGaps() (list []string) {
 	if s.flags.hasPeriod() && s.untimed > 0 {
 		add("left out, because no signature gives them a time: %s",
 			escape.Plural(s.untimed, "entry", "entries"))
+	}
+	if s.flags.hasPeriod() {
+		for _, step := range s.steps {
+			add("%s, so entries may be misdated by as much", step)
+		}
 	}
 	if damaged := s.dir.Damaged(); len(damaged) > 0 {
 		add("%s could not be read: %v", escape.Plural(len(damaged), "file", "files"), damaged[0])

@@ -14,6 +14,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
 	"concordat/ledger/base/silence"
+	"concordat/node/nodeapi"
 )
 
 const (
@@ -60,8 +61,8 @@ func waitAndWatch(ctx context.Context, c Service, id ledger.TxID, onProgress fun
 	r := replication{id: id, movedAt: time.Now()}
 	watcher.Go(func() {
 		retry.Every(ctx, probeInterval, func(ctx context.Context) {
-			var now lag
-			if c.GetJSON(ctx, "/node/network/lag", &now) != nil {
+			var now nodeapi.Lag
+			if c.GetJSON(ctx, nodeapi.LagPath, &now) != nil {
 				return // a service that does not tell shows no progress
 			}
 			if reason := r.observe(now, time.Now()); reason != "" {
@@ -75,28 +76,10 @@ func waitAndWatch(ctx context.Context, c Service, id ledger.TxID, onProgress fun
 	return c.WaitCommitted(ctx, id)
 }
 
-// lag is the response of GET /node/network/lag, which the primary gives.
-type lag struct {
-	Committed ledger.Seqno
-	Nodes     []nodeLag
-}
-
-type nodeLag struct {
-	Status       tables.NodeStatus
-	Seqno        ledger.Seqno
-	SilentMillis *int64 `json:"last_received_ms"` // nil if the primary never heard of the node
-	Stopped      bool
-	Stalled      struct {
-		Part     string
-		Disables bool
-	}
-}
-
 // isRunning counts a node that only lacks entries, since it may be catching up.
-func (n *nodeLag) isRunning() bool {
-	isStuck := n.Stalled.Disables && n.Stalled.Part != health.Replication.String()
-	return !n.Stopped && !isStuck && n.SilentMillis != nil &&
-		*n.SilentMillis < heardWithin.Milliseconds()
+func isRunning(n *nodeapi.Progress) bool {
+	isStuck := n.IsDisabled() && n.Stalled.Part != health.Replication.String()
+	return !n.Stopped && !isStuck && n.WasHeardWithin(heardWithin)
 }
 
 // replication follows the way of one transaction to the nodes.
@@ -107,7 +90,7 @@ type replication struct {
 }
 
 // observe returns what the service is doing for the transaction, or "" if nothing.
-func (r *replication) observe(l lag, now time.Time) string {
+func (r *replication) observe(l nodeapi.Lag, now time.Time) string {
 	moved := r.committed != 0 && r.committed < l.Committed && r.committed < r.id.Seqno
 	r.committed = max(r.committed, l.Committed)
 	if moved {
@@ -121,9 +104,9 @@ func (r *replication) observe(l lag, now time.Time) string {
 			continue
 		}
 		trusted++
-		if n.isRunning() {
+		if isRunning(&n) {
 			running++
-			if n.Seqno < r.id.Seqno {
+			if n.Seqno == nil || *n.Seqno < r.id.Seqno {
 				lacking++
 			}
 		}

@@ -16,6 +16,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/capacity"
 	"concordat/node/client"
+	"concordat/node/nodeapi"
 	"concordat/node/tools/briefing"
 	"concordat/node/tools/health"
 	"concordat/node/tools/roster"
@@ -109,7 +110,7 @@ func (c *Console) describeNodes(ctx context.Context, f *health.Facts,
 	for _, n := range l.Nodes {
 		n.Primary = n.ID == f.Network.Primary
 		origins.describe(n)
-		i := slices.IndexFunc(progress, func(p health.Progress) bool { return p.ID == n.ID })
+		i := slices.IndexFunc(progress, func(p nodeapi.Progress) bool { return p.ID == n.ID })
 		if i >= 0 {
 			p := &progress[i]
 			n.Alive, n.SilentMillis = new(p.IsAlive()), p.SilentMillis
@@ -127,7 +128,7 @@ func (c *Console) describeNodes(ctx context.Context, f *health.Facts,
 }
 
 // fetchAcknowledgements returns the progress of the backups as a primary of CCF tells it, or nil.
-func (c *Console) fetchAcknowledgements(ctx context.Context) (list []health.Progress) {
+func (c *Console) fetchAcknowledgements(ctx context.Context) (list []nodeapi.Progress) {
 	var consensus struct {
 		Details struct {
 			Leadership string `json:"leadership_state"`
@@ -147,7 +148,7 @@ func (c *Console) fetchAcknowledgements(ctx context.Context) (list []health.Prog
 	}
 	for id, a := range consensus.Details.Acks {
 		list = append(list,
-			health.Progress{ID: id, SilentMillis: &a.Heard, Behind: new(newest - a.Seqno)})
+			nodeapi.Progress{ID: id, SilentMillis: &a.Heard, Behind: new(newest - a.Seqno)})
 	}
 	return list
 }

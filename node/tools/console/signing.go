@@ -14,6 +14,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/tools/briefing"
 	"concordat/node/tools/consortium"
+	"concordat/node/tools/review"
 	"concordat/node/tools/webui"
 )
 
@@ -118,6 +119,9 @@ func (c *Console) previewDraft(ctx context.Context, d proposalDraft) (*draftPrev
 
 func (c *Console) submitProposal(ctx context.Context, d proposalDraft) (*submitResult, error) {
 	text := []byte(d.Text)
+	if _, err := review.CheckProposal(ctx, c.Service, text); err != nil {
+		return nil, fmt.Errorf("nothing was signed: %w", err)
+	}
 	description := "propose " + c.describeProposal(ctx, text)
 	r, err := c.submitGuarded(ctx, description, "", func(string) (*client.Proposal, error) {
 		return c.Service.Propose(ctx, c.Member, text)
@@ -171,6 +175,9 @@ func (c *Console) submitVote(ctx context.Context, v voteRequest) (*submitResult,
 	ballot, word, despite := client.BallotNo, client.VoteNo, ""
 	if v.Yes {
 		ballot, word = client.BallotYes, client.VoteYes
+		if _, err := review.CheckProposal(ctx, c.Service, text); err != nil {
+			return nil, fmt.Errorf("nothing was signed: %w", err)
+		}
 		if despite, err = c.checkCaveats(ctx, v); err != nil {
 			return nil, err
 		}

@@ -16,20 +16,21 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger/keys"
 	"concordat/node/client"
+	"concordat/node/nodeapi"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/health"
 	"concordat/tests/fixture"
 )
 
 func TestClassify(t *testing.T) {
-	alive := health.Progress{Status: tables.NodeTrusted, SilentMillis: new(int64(5))}
-	silent := health.Progress{Status: tables.NodeTrusted}
+	alive := nodeapi.Progress{Status: tables.NodeTrusted, SilentMillis: new(int64(5))}
+	silent := nodeapi.Progress{Status: tables.NodeTrusted}
 	for want, change := range map[string]func(*health.Facts){
 		"healthy":   func(*health.Facts) {},
 		"attention": func(f *health.Facts) { f.Progress[0] = silent },
 		"noQuorum":  func(f *health.Facts) { f.Progress[0], f.Progress[1] = silent, silent },
 		"stuck": func(f *health.Facts) {
-			stall := &health.Stall{Part: "disk", Disables: true}
+			stall := &nodeapi.Stall{Part: "disk", Disables: true}
 			f.Progress[0].Stalled, f.Progress[1].Stalled = stall, stall
 		},
 		"opening":     func(f *health.Facts) { f.Network.Status = tables.ServiceOpening },
@@ -41,8 +42,8 @@ func TestClassify(t *testing.T) {
 		"unreachable": func(f *health.Facts) { f.Network, f.Fault = nil, io.EOF },
 	} {
 		f := &health.Facts{
-			Network:  &health.Network{Status: tables.ServiceOpen, Primary: "n"},
-			Progress: []health.Progress{alive, alive, alive},
+			Network:  &nodeapi.Network{Status: tables.ServiceOpen, Primary: "n"},
+			Progress: []nodeapi.Progress{alive, alive, alive},
 		}
 		change(f)
 		state, _ := classify(f, health.Summarize(f, time.Now()))

@@ -11,20 +11,19 @@ import (
 	"concordat/ledger/base/silence"
 	"concordat/ledger/keys"
 	"concordat/node/client"
+	"concordat/node/nodeapi"
 	"concordat/node/tools/founding"
 	"concordat/node/tools/roster"
 )
 
 // network is what the builders read about the nodes of a service.
 type network struct {
-	Primary   string `json:"primary_id"`
-	Authority string `json:"ca_certificate"`
-	Service   string `json:"service_certificate"`
-	nodes     []client.NodeInfo
+	nodeapi.Network
+	nodes []client.NodeInfo
 }
 
 func fetchNetwork(ctx context.Context, c *client.Client) (n network, err error) {
-	if err := c.GetJSON(ctx, "/node/network", &n); err != nil {
+	if err := c.GetJSON(ctx, nodeapi.NetworkPath, &n); err != nil {
 		return n, err
 	}
 	n.nodes, err = c.Machines(ctx)
@@ -60,7 +59,7 @@ func JoinLine(ctx context.Context, c *client.Client, replaces string,
 	list := roster.FromLists(members, n.nodes)
 	leaver := cmp.Or(list.ByName(replaces), list.ByMember(replaces))
 	urls := n.urls(func(id string) bool { return leaver == nil || list.ByNode(id) != leaver })
-	trusted := keys.SplitCertsPEM([]byte(cmp.Or(n.Authority, n.Service)))
+	trusted := keys.SplitCertsPEM([]byte(cmp.Or(n.Authority, n.Cert)))
 	line := founding.JoinLine(urls, trusted[len(trusted)-1]) // of two authorities, the last stays
 	if noNode {
 		line, _, _ = strings.Cut(line, " --address")

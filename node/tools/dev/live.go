@@ -7,6 +7,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -185,5 +187,14 @@ func (l *Live) translateModuleNames(reason string) string {
 
 // JournalDirs returns the folders of a workspace's nodes, which have their journals.
 func JournalDirs(workspace string) ([]string, error) {
-	return filepath.Glob(filepath.Join(workspace, "sandbox_[0-9]*"))
+	return GlobIn(workspace, "sandbox_[0-9]*")
+}
+
+// GlobIn is filepath.Glob below a folder whose own name is no pattern.
+func GlobIn(dir, pattern string) ([]string, error) {
+	names, err := fs.Glob(os.DirFS(filepath.Clean(dir)), pattern)
+	for i, name := range names {
+		names[i] = filepath.Join(dir, filepath.FromSlash(name))
+	}
+	return names, err
 }

@@ -8,10 +8,14 @@ import (
 	"time"
 
 	"concordat/ledger/disclosure"
+	"concordat/ledger/txtime"
 )
 
 // gapTooLarge is the reason of a gap that is one row.
 const gapTooLarge = "too-large"
+
+// gapClock is the reason of a gap that is a step in time across the start or the end of the period.
+const gapClock = "clock"
 
 // Gap is a part of the ledger whose rows the pages lack.
 type Gap struct {
@@ -28,6 +32,7 @@ var gapExplanations = map[string]string{
 	disclosure.GapUnreadable: "the service could not read their ledger file",
 	disclosure.GapLost:       "the service was recovered without their ledger files",
 	disclosure.GapUndated:    "their signatures have no time",
+	gapClock:                 "a clock was wrong, so rows of the period may be dated outside it, or the reverse",
 	gapTooLarge:              "a row is too large for a page",
 }
 
@@ -45,6 +50,9 @@ type Chain struct {
 	Pages int
 	Rows  uint64
 	Gaps  []Gap
+	// Steps has the contradictions of time. LacksSteps is set if a page does not tell of them.
+	Steps      []txtime.Step
+	LacksSteps bool
 	// Last is the header of the newest page, or nil.
 	Last *disclosure.Header
 }
@@ -73,6 +81,7 @@ func (c *Chain) Add(p *Page) error {
 	if h.Gap != nil {
 		c.addGap(h)
 	}
+	c.addSteps(h)
 	for _, row := range p.Rows {
 		if row.TooLarge {
 			gap := disclosure.Gap{First: row.Seqno, Last: row.Seqno, Reason: gapTooLarge}
@@ -102,6 +111,31 @@ func (c *Chain) addGap(h *disclosure.Header) {
 	c.Gaps = append(c.Gaps, g)
 }
 
+func (c *Chain) addSteps(h *disclosure.Header) {
+	c.LacksSteps = c.LacksSteps || h.Steps == nil
+	for _, step := range h.Steps {
+		c.Steps = txtime.AppendStep(c.Steps, step)
+	}
+}
+
+// AllGaps returns the gaps of the pages, and one for each step that leaves the period.
+func (c *Chain) AllGaps() []Gap {
+	gaps := append([]Gap{}, c.Gaps...)
+	for _, s := range c.Steps {
+		if leavesPeriod(s, &c.Last.Scope) {
+			gaps = append(gaps, Gap{Gap: disclosure.Gap{First: s.First, Last: s.Last, Reason: gapClock}})
+		}
+	}
+	return gaps
+}
+
+// leavesPeriod reports whether a step has times both in a period and outside it. Two signatures
+// that pass over a whole period have none in it, but recorded times may be anywhere in the step.
+func leavesPeriod(s txtime.Step, period *disclosure.Scope) bool {
+	surrounds := s.Earliest.Before(period.From) && !s.Latest.Before(period.To)
+	return period.Includes(s.Earliest) != period.Includes(s.Latest) || surrounds && s.IsRecorded
+}
+
 // CheckEnd returns an error unless the newest page reached the end of the ledger.
 func (c *Chain) CheckEnd() error {
 	switch {
@@ -120,5 +154,5 @@ func (c *Chain) PeriodEnded() bool {
 
 // GapsInPeriod returns the gaps that are not dated outside the period.
 func (c *Chain) GapsInPeriod() []Gap {
-	return slices.DeleteFunc(slices.Clone(c.Gaps), func(g Gap) bool { return g.OutsidePeriod })
+	return slices.DeleteFunc(c.AllGaps(), func(g Gap) bool { return g.OutsidePeriod })
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"concordat/ledger/disclosure"
+	"concordat/ledger/txtime"
 	"concordat/tests/fixture"
 )
 
@@ -30,5 +31,25 @@ func TestAGapIsOutsideThePeriodOnlyIfBothItsEndsAre(t *testing.T) {
 		}
 		fixture.Equal(t, chain.Gaps[0].String(), "seqnos 11 to 25: their signatures have no time")
 		fixture.Equal(t, len(chain.GapsInPeriod()) == 0, c.outside, c)
+	}
+}
+
+func TestAStepIsAGapIfItMayHaveMovedARowOutOfThePeriod(t *testing.T) {
+	for _, c := range []struct {
+		earliest, latest int
+		isRecorded       bool
+		gaps             int
+	}{
+		{-2, 1, false, 1}, {31, 32, false, 1}, {-9, 99, true, 1},
+		{1, 31, true, 0}, {-2, 0, true, 0}, {32, 40, true, 0}, {-9, 99, false, 0},
+	} {
+		h := newDraft(1).header
+		h.Steps = []txtime.Step{
+			{Earliest: march(c.earliest), Latest: march(c.latest), IsRecorded: c.isRecorded},
+		}
+		var chain Chain
+		fixture.Check(t, chain.Add(&Page{Header: &h}))
+		fixture.Equal(t, len(chain.Steps), 1)
+		fixture.Equal(t, len(chain.GapsInPeriod()), c.gaps, c)
 	}
 }

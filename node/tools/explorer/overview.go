@@ -108,7 +108,7 @@ func (x *Explorer) listUnproven() []string {
 	}
 	add("That nothing was cut off at the end: only a receipt from elsewhere shows that.")
 	add("That a signed transaction was committed: only its receipt, or that of a later one, shows that.")
-	add("When anything happened: times are read from the primary's clock, which its operator sets.")
+	add("When anything happened: times are read from the clocks of the nodes' hosts.")
 	if describeUnprotected(r.Platforms) == "" {
 		add("That the nodes ran on the hardware that the ledger names: `concordat ledger show --nodes` verifies their evidence.")
 	}

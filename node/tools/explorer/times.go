@@ -8,7 +8,7 @@ import (
 	"concordat/ledger/audit"
 )
 
-// signatureTime is the time in a signature, by the clock of the primary that made it.
+// signatureTime is the time in a signature.
 type signatureTime struct {
 	seqno ledger.Seqno
 	unix  int64 // 0 if it has none

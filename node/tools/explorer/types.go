@@ -160,8 +160,8 @@ type Proof struct {
 	Leaf     string `json:"leaf"`
 	Path     []Step `json:"path"`
 	Root     string `json:"root"`
-	SignedIn string `json:"signed_in"`           // the transaction with the signature
-	SignedAt string `json:"signed_at,omitempty"` // by the clock of its node
+	SignedIn string `json:"signed_in"` // the transaction with the signature
+	SignedAt string `json:"signed_at,omitempty"`
 }
 
 // Step is a sibling on a path. Left: it is hashed before what was computed so far.

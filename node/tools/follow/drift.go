@@ -25,11 +25,11 @@ type driftWatch struct {
 
 // driftAlerts returns an alert while the time of transactions strays.
 func (r *statusReporter) driftAlerts(ctx context.Context) []alert.Alert {
-	var recorded, seconds int64
+	var seconds int64
 	r.follower.State(func(tx *kv.Tx) {
-		recorded, seconds = txtime.Recorded(tx), r.drift.Observe(tx, time.Now().UnixMilli())
+		seconds = r.drift.Observe(tx, time.Now().UnixMilli())
 	})
-	if recorded > 0 && time.Since(r.drift.markedAt) >= markInterval {
+	if time.Since(r.drift.markedAt) >= markInterval {
 		r.markCommit(ctx)
 	}
 	if seconds == 0 {

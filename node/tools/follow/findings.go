@@ -15,6 +15,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/witness"
 	"concordat/node/client"
+	"concordat/node/nodeapi"
 )
 
 // Doubt is what a follower's audit has against a successor. The status has it, so that it stops the
@@ -132,11 +133,11 @@ func isClosedRoute(err error) bool {
 // searchLedger adds what a successor has inherited: the service before it, the authority, and the
 // addresses of nodes, which it also returns. Anybody can be a pending node.
 func (g *Guard) searchLedger(ctx context.Context, s *serviceSearch) ([]client.NodeInfo, error) {
-	var network networkView
+	var network nodeapi.Network
 	var previous struct {
 		Cert string `json:"previous_service_identity"`
 	}
-	errNetwork := g.Service.GetJSON(ctx, "/node/network", &network)
+	errNetwork := g.Service.GetJSON(ctx, nodeapi.NetworkPath, &network)
 	errPrevious := g.Service.GetJSON(ctx, "/node/service/previous_identity", &previous)
 	nodes, errNodes := g.Service.Machines(ctx)
 	for _, err := range []error{errNetwork, errPrevious, errNodes} {

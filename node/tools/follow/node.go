@@ -19,6 +19,7 @@ import (
 	"concordat/ledger/witness"
 	"concordat/node/boot"
 	"concordat/node/client"
+	"concordat/node/nodeapi"
 	"concordat/node/tools/backup"
 )
 
@@ -123,12 +124,8 @@ func (l *nodeConn) fetchClaim(ctx context.Context) (Claim, error) {
 	if c := l.openClaim.Load(); c != nil {
 		return Claim{Commit: commit, Service: l.service, Began: c.Began, Open: true}, nil
 	}
-	var network struct {
-		Began  string               `json:"current_service_create_txid"`
-		Cert   string               `json:"service_certificate"`
-		Status tables.ServiceStatus `json:"service_status"`
-	}
-	if err := l.Client.GetJSON(ctx, "/node/network", &network); err != nil {
+	var network nodeapi.Network
+	if err := l.Client.GetJSON(ctx, nodeapi.NetworkPath, &network); err != nil {
 		return Claim{}, err
 	}
 	c := Claim{Commit: commit, Service: l.service}
@@ -235,9 +232,9 @@ func (n *Node) probePrimary(ctx context.Context) *openService {
 
 // checkPrimary returns nil if a node's service is open, and the node knows a primary.
 func checkPrimary(ctx context.Context, c *nodeConn) error {
-	var network networkView
-	err := c.Client.GetJSON(ctx, "/node/network", &network)
-	if err == nil && !network.hasPrimary() {
+	var network nodeapi.Network
+	err := c.Client.GetJSON(ctx, nodeapi.NetworkPath, &network)
+	if err == nil && !isServing(&network) {
 		err = client.ErrNoLeader
 	}
 	return err

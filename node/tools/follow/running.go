@@ -19,6 +19,7 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/witness"
 	"concordat/node/client"
+	"concordat/node/nodeapi"
 )
 
 const (
@@ -69,20 +70,20 @@ func (u nodeURL) probe(ctx context.Context) (*openService, error) {
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
 	defer cancel()
-	var network networkView
-	err = c.GetJSON(ctx, "/node/network", &network)
+	var network nodeapi.Network
+	err = c.GetJSON(ctx, nodeapi.NetworkPath, &network)
 	if network.LacksQuorum && network.Status == tables.ServiceOpen {
 		// Like a silent service it may go on later, so members are asked about it.
 		return nil, errors.New("its primary has no working quorum")
 	}
-	if err != nil || !network.hasPrimary() || keyID([]byte(network.Cert)) != keys.CertKeyID(cert) {
+	if err != nil || !isServing(&network) || keyID([]byte(network.Cert)) != keys.CertKeyID(cert) {
 		return nil, err
 	}
 	node, isRetired := fetchIdentity(ctx, c)
 	if isRetired {
 		return nil, nil
 	}
-	endorsements := network.Endorsement + network.Announced.Endorsement
+	endorsements := network.Endorsements()
 	return &openService{keys.CertKeyID(cert), endorsements, node}, nil
 }
 
@@ -118,21 +119,8 @@ func (u nodeURL) fetchServiceCert(ctx context.Context) (*x509.Certificate, error
 	return cert, nil
 }
 
-// networkView is a part of GET /node/network.
-type networkView struct {
-	Status      tables.ServiceStatus `json:"service_status"`
-	Primary     string               `json:"primary_id"`
-	LacksQuorum bool                 `json:"lacks_quorum"`
-	Cert        string               `json:"service_certificate"`
-	Authority   string               `json:"ca_certificate"`
-	Endorsement string               `json:"ca_endorsement"`
-	Announced   struct {
-		Endorsement string `json:"ca_endorsement"`
-	} `json:"announced_authority"`
-}
-
-func (n *networkView) hasPrimary() bool {
-	return n.Status == tables.ServiceOpen && n.Primary != "" && !n.LacksQuorum
+func isServing(n *nodeapi.Network) bool {
+	return n.Status == tables.ServiceOpen && n.HasWorkingPrimary()
 }
 
 // serviceSearch has what tells the services of a ledger from strangers, and where they may be.

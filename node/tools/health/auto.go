@@ -6,14 +6,15 @@ import (
 
 	"concordat/node/boot"
 	"concordat/node/client"
+	"concordat/node/nodeapi"
 	"concordat/node/recovery/readiness"
 )
 
 // UsesAuto reports whether the nodes of a service should have command.type Auto: followers may
 // approve its recoveries, or a node has that command now.
 func UsesAuto(ctx context.Context, c *client.Client) (bool, error) {
-	var network Network
-	err := c.GetJSON(ctx, "/node/network", &network)
+	var network nodeapi.Network
+	err := c.GetJSON(ctx, nodeapi.NetworkPath, &network)
 	if err != nil || network.Approval != nil {
 		return err == nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"concordat/node/client"
+	"concordat/node/nodeapi"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )
@@ -18,7 +19,7 @@ func TestTheUsersOfAnOlderServiceExpireWithAWarning(t *testing.T) {
 		URL: flags[1], ServiceCert: fixture.File(t, flags[3]),
 	}))(t)
 	defer c.Close()
-	f := &Facts{Network: &Network{}}
+	f := &Facts{Network: &nodeapi.Network{}}
 	fixture.Check(t, f.fetchExpiring(t.Context(), c))
 	var s Summary
 	s.judgeCertificates(f, time.Now())

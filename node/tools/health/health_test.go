@@ -13,6 +13,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger/keys"
 	"concordat/node/client"
+	"concordat/node/nodeapi"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/follow/alert"
 	"concordat/tests/fixture"
@@ -29,11 +30,11 @@ func TestSummarize(t *testing.T) {
 		return string(pki.Service(t, keys.ValidForDays(now.AddDate(0, 0, daysLeft-365), 365)).PEM)
 	}
 	lasting, expiring := certOf(100), certOf(20)
-	unreachable := findUnreachable([]Progress{
+	unreachable := findUnreachable([]nodeapi.Progress{
 		{ID: "gone", Unreachable: true}, {ID: "a", SilentMillis: new(int64(5))},
 		{ID: "b", Unreachable: true, SilentMillis: new(int64(5)), WaitsBecause: "no\nroute"},
 	})
-	alive := Progress{Status: tables.NodeTrusted, SilentMillis: new(int64(5))}
+	alive := nodeapi.Progress{Status: tables.NodeTrusted, SilentMillis: new(int64(5))}
 	for _, c := range []struct {
 		change   func(*Facts)
 		severity Severity
@@ -54,7 +55,10 @@ func TestSummarize(t *testing.T) {
 		{func(f *Facts) { f.Network.Approval = nil }, None, "needs the members"},
 		{func(f *Facts) { f.Network.Approval.NotSealing = 1 }, None, "may need the members' shares"},
 		{func(f *Facts) { f.Network.Cert = expiring }, NotReady, "the service's certificate is valid only until 2026-06-20"},
-		{func(f *Facts) { f.Network.Cert, f.Network.Renewal = expiring, &tables.RenewalRule{DaysLeft: 30} }, None, "none expires soon"},
+		{func(f *Facts) {
+			f.Network.Cert = expiring
+			f.Network.Renewal = &nodeapi.Renewal{RenewalRule: tables.RenewalRule{DaysLeft: 30}}
+		}, None, "none expires soon"},
 		{func(f *Facts) { f.ServiceCert = []byte(expiring) }, NotReady, "your copy"},
 		{func(f *Facts) { f.Unvoted = []string{"0123456789"} }, None, "vote on 1 proposal: 01234567…"},
 		{func(f *Facts) {
@@ -87,8 +91,8 @@ func TestSummarize(t *testing.T) {
 	} {
 		f := &Facts{
 			Target:   Target{MemberID: "m", Memory: "copy", ServiceCert: []byte(lasting)},
-			Network:  &Network{Status: tables.ServiceOpen, Primary: "n", Cert: lasting, Approval: &ApprovalRule{}},
-			Progress: []Progress{alive, alive, alive}, Member: &client.MemberInfo{Status: "Active"},
+			Network:  &nodeapi.Network{Status: tables.ServiceOpen, Primary: "n", Cert: lasting, Approval: &nodeapi.ApprovalRule{}},
+			Progress: []nodeapi.Progress{alive, alive, alive}, Member: &client.MemberInfo{Status: "Active"},
 			Follower: &follow.Status{At: now, Remembered: "2.9"}, Readiness: readyReport(),
 		}
 		c.change(f)
@@ -149,7 +153,7 @@ func TestObserve(t *testing.T) {
 // TestOnlyAVerifiedServiceHasAFingerprint: that of a stranger would invite trust.
 func TestOnlyAVerifiedServiceHasAFingerprint(t *testing.T) {
 	cert := fixture.File(t, pki.Flags(t, serve(nil))[3])
-	f := &Facts{Network: &Network{Status: tables.ServiceOpen, Cert: string(cert)}}
+	f := &Facts{Network: &nodeapi.Network{Status: tables.ServiceOpen, Cert: string(cert)}}
 	fixture.Equal(t, Summarize(f, time.Now()).Fingerprint, keys.CertKeyID(pki.Parse(t, cert)))
 	f.Unverified = errors.New("another certificate")
 	fixture.Equal(t, Summarize(f, time.Now()).Fingerprint, "")

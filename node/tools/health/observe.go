@@ -20,6 +20,7 @@ import (
 	"concordat/ledger/base/silence"
 	"concordat/ledger/keyring"
 	"concordat/node/client"
+	"concordat/node/nodeapi"
 	"concordat/node/recovery/readiness"
 	"concordat/node/scheduler"
 	"concordat/node/scrub"
@@ -41,7 +42,7 @@ type Target struct {
 type Facts struct {
 	Target
 	// Network is the best response of a node, nil if none belongs to a service.
-	Network *Network
+	Network *nodeapi.Network
 	// Unverified is why Network and Approvals are only the word of what answers at an
 	// address. It is nil if that showed a trusted certificate.
 	Unverified error
@@ -54,13 +55,13 @@ type Facts struct {
 	// IsPrimarySilent is set if that request needed the primary, and got nothing from it.
 	IsPrimarySilent bool
 
-	SelfReports []SelfReport // of the nodes that showed a trusted certificate
-	Commits     Commits
+	SelfReports []nodeapi.SelfReport // of the nodes that showed a trusted certificate
+	Commits     nodeapi.Commits
 	Work        []Work // with Target.Probe
 
 	Approvals   *Approvals // of a service that is being recovered
-	Progress    []Progress
-	Unreachable []Progress // joiners that a failed dial keeps out
+	Progress    []nodeapi.Progress
+	Unreachable []nodeapi.Progress // joiners that a failed dial keeps out
 	VacantSeats int
 	Readiness   *readiness.Report // of an open service; nil if the node does not tell
 	Nodes       []client.NodeInfo
@@ -88,60 +89,12 @@ type Facts struct {
 	FollowerFault error
 }
 
-// Network is the response of GET /node/network.
-type Network struct {
-	Status    tables.ServiceStatus `json:"service_status"`
-	Cert      string               `json:"service_certificate"`
-	Authority string               `json:"ca_certificate"`
-	Primary   string               `json:"primary_id"`
-	Renewal   *tables.RenewalRule  `json:"certificate_renewal"`
-	Approval  *ApprovalRule        `json:"recovery_approval"`
-
-	// Announced is present while two certificate authorities overlap.
-	Announced *AnnouncedAuthority `json:"announced_authority"`
-
-	Recoveries uint64 `json:"recovery_count"`
-	Began      string `json:"current_service_create_txid"`
-}
-
-// ApprovalRule is present if followers may approve a recovery.
-type ApprovalRule struct {
-	NotSealing int `json:"nodes_without_sealing"`
-}
-
 // Approvals is the response of GET /gov/recovery/approvals.
 type Approvals struct {
 	Rule, Ready bool
 	WaitingFor  string
 	Needed      int
 	Approved    []string
-}
-
-// Progress is what the primary knows of a node.
-type Progress struct {
-	ID     string `json:"node_id"`
-	Status tables.NodeStatus
-	// SilentMillis is nil if the primary never heard of the node.
-	SilentMillis *int64 `json:"last_received_ms"`
-	// Stopped is set if the node said that it has stopped.
-	Stopped bool
-	// Behind is how many of the primary's transactions the node lacks.
-	Behind *uint64
-	// WaitsBecause is why the rule for replacements gives a pending node no seat.
-	WaitsBecause string `json:"waits_because"`
-	// Unreachable is set if that reason is a failed dial.
-	Unreachable bool
-	Report
-
-	// isGone is set if the node neither answers here, nor was heard for goneTimeout.
-	isGone bool
-}
-
-// IsAlive reports whether the primary has heard of the node lately, and not that it stops. Such a
-// node may still be stuck.
-func (p *Progress) IsAlive() bool {
-	return !p.Stopped && !p.isGone && p.SilentMillis != nil &&
-		*p.SilentMillis < SilenceTimeout.Milliseconds()
 }
 
 // probeTimeout is how long the first requests to an address may make no progress, and
@@ -157,8 +110,8 @@ const (
 	// graceTimeout is the whole time for what cannot change the verdict: the other addresses once a
 	// working node has answered, and the details once a node is known to be stuck.
 	graceTimeout = 3 * time.Second
-	// goneTimeout replaces SilenceTimeout for a node that does not answer here either. A new
-	// primary counts silence only from its election.
+	// goneTimeout replaces nodeapi.SilenceTimeout for a node that does not answer here either. A
+	// new primary counts silence only from its election.
 	goneTimeout = time.Second
 )
 
@@ -220,13 +173,13 @@ func observeOnce(ctx context.Context, t Target) (*Facts, error) {
 // markGone notes that no node of the service answers at an address.
 func (f *Facts) markGone(address string) {
 	for _, n := range f.Nodes {
-		i := slices.IndexFunc(f.Progress, func(p Progress) bool {
+		i := slices.IndexFunc(f.Progress, func(p nodeapi.Progress) bool {
 			return p.ID == n.ID && p.Status == tables.NodeTrusted && p.IsAlive() &&
 				*p.SilentMillis >= goneTimeout.Milliseconds()
 		})
 		for _, published := range n.Interfaces {
 			if i >= 0 && published.Address == address {
-				f.Progress[i].isGone = true
+				f.Progress[i].Stopped = true
 			}
 		}
 	}
@@ -297,8 +250,8 @@ func (s source) fetchOwners(ctx context.Context) {
 
 // hasDisabledNode reports whether a node has said that it cannot work, or the primary has.
 func (f *Facts) hasDisabledNode() bool {
-	return slices.ContainsFunc(f.SelfReports, func(r SelfReport) bool { return r.IsDisabled() }) ||
-		slices.ContainsFunc(f.Progress, func(p Progress) bool { return p.IsDisabled() })
+	return slices.ContainsFunc(f.SelfReports, func(r nodeapi.SelfReport) bool { return r.IsDisabled() }) ||
+		slices.ContainsFunc(f.Progress, func(p nodeapi.Progress) bool { return p.IsDisabled() })
 }
 
 // rank orders what nodes say by its worth. A node that is left over from before a recovery has a
@@ -326,16 +279,16 @@ func (f *Facts) isRecovering() bool {
 
 // probe asks one node about itself, which needs nothing that may be stuck, and about its service.
 func (f *Facts) probe(ctx context.Context, c *client.Client, url string) {
-	get, network := c.GetJSON, new(Network)
-	if self := (SelfReport{}); get(ctx, "/node/health", &self) == nil { // older nodes lack it
-		f.SelfReports = []SelfReport{self}
+	get, network := c.GetJSON, new(nodeapi.Network)
+	if self := (nodeapi.SelfReport{}); get(ctx, nodeapi.HealthPath, &self) == nil { // older nodes lack it
+		f.SelfReports = []nodeapi.SelfReport{self}
 	}
-	f.Fault = get(ctx, "/node/network", network)
+	f.Fault = get(ctx, nodeapi.NetworkPath, network)
 	if bad, ok := errors.AsType[*tls.CertificateVerificationError](f.Fault); ok {
 		get = func(ctx context.Context, path string, v any) error {
 			return client.GetUnverifiedJSON(ctx, url, path, v)
 		}
-		f.Unverified, f.Fault = bad.Err, get(ctx, "/node/network", network)
+		f.Unverified, f.Fault = bad.Err, get(ctx, nodeapi.NetworkPath, network)
 	}
 	if f.Fault != nil || network.Status == "" {
 		f.Fault = cmp.Or(f.Fault, errors.New(url+" names no service"))
@@ -370,11 +323,8 @@ func (f *Facts) probeBoot(ctx context.Context, url string) {
 func (f *Facts) fetchLag(ctx context.Context, c *client.Client) error {
 	ctx, timer := silence.WithTimeout(ctx, lagTimeout)
 	defer timer.Stop()
-	var lag struct {
-		Commits
-		Nodes []Progress
-	}
-	if err := c.GetJSON(ctx, "/node/network/lag", &lag); err != nil {
+	var lag nodeapi.Lag
+	if err := c.GetJSON(ctx, nodeapi.LagPath, &lag); err != nil {
 		f.IsPrimarySilent = !client.NotThere(err)
 		return err
 	}
@@ -383,7 +333,7 @@ func (f *Facts) fetchLag(ctx context.Context, c *client.Client) error {
 }
 
 // isUnwell reports whether the verdict is bad already, whatever the details are.
-func (f *Facts) isUnwell() bool { return len(f.listStalls()) > 0 || f.Commits.areLate() }
+func (f *Facts) isUnwell() bool { return len(f.listStalls()) > 0 || f.Commits.AreLate() }
 
 // fetchDetailsWhileWell gives the details as long as they need on a slow link. But the service may
 // fall ill meanwhile, and make each of them slow. So the primary is asked again at intervals, and

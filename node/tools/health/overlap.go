@@ -8,20 +8,6 @@ import (
 	"concordat/ledger/keys"
 )
 
-// AnnouncedAuthority is the certificate authority that alone remains at a deadline.
-type AnnouncedAuthority struct {
-	Cert  string    `json:"ca_certificate"`
-	Until time.Time `json:"until"`
-}
-
-// lastingAuthority returns the authority that an overlap leaves, or else the only one.
-func (n *Network) lastingAuthority() string {
-	if n.Announced != nil {
-		return n.Announced.Cert
-	}
-	return n.Authority
-}
-
 // noteOverlap says when the former authority ends, and whether that cuts off the caller.
 func (s *Summary) noteOverlap(f *Facts) {
 	announced := f.Network.Announced

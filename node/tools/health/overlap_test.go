@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"concordat/ledger/keys"
+	"concordat/node/nodeapi"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )
@@ -19,7 +20,7 @@ func TestAnOverlapTellsItsDateAndWhoIsCutOff(t *testing.T) {
 	former, next := newAuthority(), newAuthority()
 	for own, want := range map[string]Severity{former: Notice, former + next: None, next: None} {
 		var s Summary
-		f := &Facts{Network: &Network{Announced: &AnnouncedAuthority{next, until}}}
+		f := &Facts{Network: &nodeapi.Network{Announced: &nodeapi.AnnouncedAuthority{Cert: next, Until: until}}}
 		f.ServiceCert = []byte(own)
 		s.noteOverlap(f)
 		fixture.Contains(t, s.Certificates, "2031-01-31T12:00:00Z", "are cut off")

@@ -18,6 +18,7 @@ import (
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/base/silence"
 	"concordat/node/client"
+	"concordat/node/nodeapi"
 	"concordat/node/tools/seeds"
 )
 
@@ -101,7 +102,7 @@ func readLinearizably(ctx context.Context, node *client.Client, id string) error
 	if err := a.Err(); err != nil {
 		return err
 	}
-	var self SelfReport
+	var self nodeapi.SelfReport
 	if err := json.Unmarshal(a.Body, &self); err != nil || self.ID == id {
 		return err
 	}
@@ -154,7 +155,7 @@ func (f *Facts) explainsFailedSend(sender *Work, receiver string) bool {
 func (f *Facts) isBehindStuckLink() bool {
 	responding := slices.DeleteFunc(slices.Clone(f.Work),
 		func(w Work) bool { return w.Fault != nil })
-	return len(responding) == 1 && slices.ContainsFunc(f.SelfReports, func(r SelfReport) bool {
+	return len(responding) == 1 && slices.ContainsFunc(f.SelfReports, func(r nodeapi.SelfReport) bool {
 		return r.ID == responding[0].ID && r.Stalled != nil && r.Stalled.Part == rule.Link.String()
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"concordat/governance/electorate"
 	"concordat/governance/tables"
 	"concordat/node/client"
+	"concordat/node/nodeapi"
 	"concordat/node/recovery/lineage"
 	"concordat/node/recovery/readiness"
 	"concordat/node/scrub"
@@ -39,7 +40,7 @@ func readyReport() *report {
 
 func readyFacts() *Facts {
 	return &Facts{
-		Network:   &Network{Status: tables.ServiceOpen, Primary: "a", Approval: &ApprovalRule{}},
+		Network:   &nodeapi.Network{Status: tables.ServiceOpen, Primary: "a", Approval: &nodeapi.ApprovalRule{}},
 		Readiness: readyReport(),
 	}
 }

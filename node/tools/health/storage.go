@@ -18,6 +18,7 @@ import (
 // its own, because an old one is good enough for a quiet service.
 const (
 	maxIndexLag       = 100_000
+	maxBackupAge      = 48 * time.Hour // a daily job may miss one run
 	maxSnapshotAge    = 7 * 24 * time.Hour
 	maxSnapshotBehind = 30_000
 )
@@ -64,6 +65,7 @@ func (s *Summary) judgeStorage(f *Facts, now time.Time) {
 		s.reportStorage("an index lags", "wait if its node has just started, or check that node's disk and archive")
 	}
 	s.Storage = strings.Join(append(parts, s.judgeBackup(f.Storage, now)), "; ")
+	s.judgeBackupEnd(f.Storage, now)
 }
 
 func (s *Summary) reportStorage(problem, remedy string) {
@@ -120,6 +122,23 @@ func (s *Summary) judgeBackup(reports []scrub.Report, now time.Time) string {
 		}
 	}
 	return text
+}
+
+// judgeBackupEnd notices a backup job that has died, by the age of the first commit that it lacks.
+// Anybody may report, so that changes no exit code.
+func (s *Summary) judgeBackupEnd(reports []scrub.Report, now time.Time) {
+	var longest scrub.BackupEnd
+	for _, r := range reports {
+		if r.BackupEnd != nil && r.BackupEnd.Last > longest.Last {
+			longest = *r.BackupEnd
+		}
+	}
+	age := now.Sub(time.Unix(int64(longest.LacksSince), 0))
+	if longest.LacksSince != 0 && age > maxBackupAge {
+		problem := "the backup lacks a commit of " + formatAge(age) + " ago"
+		s.report(Notice, problem)
+		s.Repairs = append(s.Repairs, problem+": check the job that runs `concordat backup run`")
+	}
 }
 
 // outranks prefers an archive's word to a client's, and then the newer snapshot.

@@ -53,3 +53,20 @@ func TestJudgeStorage(t *testing.T) {
 		fixture.Contains(t, s.Storage+"\n"+strings.Join(s.Repairs, "\n"), c.want)
 	}
 }
+
+func TestADeadBackupJobIsNoticedByItsFirstMissingCommit(t *testing.T) {
+	now := time.Unix(1_800_000_000, 0)
+	judge := func(ends ...scrub.BackupEnd) string {
+		var f Facts
+		for _, end := range ends {
+			f.Storage = append(f.Storage, scrub.Report{Whole: true, BackupEnd: &end})
+		}
+		s := new(Summary)
+		s.judgeStorage(&f, now)
+		return s.Problem
+	}
+	dead := scrub.BackupEnd{Last: 9, LacksSince: uint64(now.AddDate(0, 0, -3).Unix())}
+	fixture.Equal(t, judge(dead), "the backup lacks a commit of 3 days ago")
+	fixture.Equal(t, judge(scrub.BackupEnd{Last: 9}), "", "an idle service")
+	fixture.Equal(t, judge(dead, scrub.BackupEnd{Last: 11, LacksSince: uint64(now.Unix())}), "")
+}

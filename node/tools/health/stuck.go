@@ -11,45 +11,8 @@ import (
 
 	rule "concordat/consensus/health"
 	"concordat/governance/tables"
+	"concordat/node/nodeapi"
 )
-
-// Report is how a node is doing by the health rule. Nodes up to 0.4.0 tell none of it.
-type Report struct {
-	Stalled *Stall `json:"stalled,omitempty"`
-	// Standby is set while the node's operator keeps it from leading.
-	Standby bool `json:"standby,omitempty"`
-	// Opposed is set while the operators of a majority do.
-	Opposed bool `json:"opposed,omitempty"`
-	// HarmfulKeys are those of its configuration that keep it from leading.
-	HarmfulKeys []string `json:"harmful_keys,omitempty"`
-}
-
-// Stall is a part of a node whose work is overdue.
-type Stall struct {
-	Part      string `json:"part"`
-	AgeMillis int64  `json:"age_ms"`
-	// Disables is set if the node does not count for the quorum.
-	Disables bool `json:"disables"`
-}
-
-// IsDisabled reports whether a stuck part keeps the node from its work.
-func (r *Report) IsDisabled() bool { return r.Stalled != nil && r.Stalled.Disables }
-
-// SelfReport is the response of GET /node/health.
-type SelfReport struct {
-	ID string `json:"node_id"`
-	Report
-	UnconfinedEngine bool `json:"unconfined_engine"`
-}
-
-// Commits is the primary's word on how long writes wait. It is zero for a primary up to 0.4.0.
-type Commits struct {
-	Primary       string `json:"primary_id"`
-	WaitMillis    int64  `json:"commit_wait_ms"`
-	TimeoutMillis int64  `json:"commit_timeout_ms"`
-}
-
-func (c *Commits) areLate() bool { return c.WaitMillis > c.TimeoutMillis }
 
 // Finding names a node that does not keep up.
 type Finding struct {
@@ -93,7 +56,7 @@ func formatMillis(millis int64) string {
 	return (time.Duration(millis) * time.Millisecond).Round(time.Second).String()
 }
 
-func newStallFinding(id string, s *Stall) Finding {
+func newStallFinding(id string, s *nodeapi.Stall) Finding {
 	work := cmp.Or(partAdvice[s.Part].work, "its work has waited") // a part of a newer release
 	return Finding{NodeID: id, Part: s.Part, problem: fmt.Sprintf("is stuck (%s): %s for %s",
 		quote(s.Part), work, formatMillis(s.AgeMillis))}
@@ -102,13 +65,13 @@ func newStallFinding(id string, s *Stall) Finding {
 // listStalls returns what nodes say of themselves, and then what the primary says of the others
 // that it hears. A node's own word is newer, and needs no primary.
 func (f *Facts) listStalls() (list []Finding) {
-	add := func(id string, s *Stall) {
+	add := func(id string, s *nodeapi.Stall) {
 		if s != nil && !slices.ContainsFunc(list, func(o Finding) bool { return o.NodeID == id }) {
 			list = append(list, newStallFinding(id, s))
 		}
 	}
 	for _, r := range f.SelfReports {
-		isKnown := func(p Progress) bool { return p.ID == r.ID && p.Status == tables.NodeTrusted }
+		isKnown := func(p nodeapi.Progress) bool { return p.ID == r.ID && p.Status == tables.NodeTrusted }
 		if len(f.Progress) == 0 || slices.ContainsFunc(f.Progress, isKnown) {
 			add(r.ID, r.Stalled)
 		}
@@ -133,7 +96,7 @@ func (f *Facts) listFindings() []Finding {
 	isCause := func(o Finding) bool {
 		return o.Part != rule.Log.String() && o.Part != rule.Replication.String()
 	}
-	if f.Commits.areLate() && !slices.ContainsFunc(list, isCause) && f.hearsQuorum() {
+	if f.Commits.AreLate() && !slices.ContainsFunc(list, isCause) && f.hearsQuorum() {
 		list = append(list, Finding{
 			NodeID: f.Commits.Primary, Part: rule.Link.String(),
 			problem: "is the primary, and its link seems too slow for the load",
@@ -160,9 +123,9 @@ func (f *Facts) hearsQuorum() bool {
 
 // Works reports whether a node counts for the quorum: the primary hears it, and neither the primary
 // nor the node itself finds that it cannot work.
-func (f *Facts) Works(p *Progress) bool {
+func (f *Facts) Works(p *nodeapi.Progress) bool {
 	return p.IsAlive() && !p.IsDisabled() && !slices.ContainsFunc(f.SelfReports,
-		func(r SelfReport) bool { return r.ID == p.ID && r.IsDisabled() }) &&
+		func(r nodeapi.SelfReport) bool { return r.ID == p.ID && r.IsDisabled() }) &&
 		!slices.ContainsFunc(f.listProbeFindings(), func(o Finding) bool {
 			return o.NodeID == p.ID && o.Part != partAddress
 		})
@@ -171,7 +134,7 @@ func (f *Facts) Works(p *Progress) bool {
 // judgeProgress returns the sentence about late writes and stuck nodes, "" if there are none.
 func (s *Summary) judgeProgress(f *Facts) string {
 	var parts []string
-	if c := &f.Commits; c.areLate() {
+	if c := &f.Commits; c.AreLate() {
 		parts = append(parts,
 			fmt.Sprintf("writes wait %s for their commit", formatMillis(c.WaitMillis)))
 	}
@@ -208,7 +171,7 @@ func describeCure(f *Facts, found *Finding) string {
 func (s *Summary) noteStandby(f *Facts) {
 	for _, p := range f.Progress {
 		isStandby := p.Standby
-		isOwn := func(r SelfReport) bool { return r.ID == p.ID }
+		isOwn := func(r nodeapi.SelfReport) bool { return r.ID == p.ID }
 		if i := slices.IndexFunc(f.SelfReports, isOwn); i >= 0 {
 			isStandby = f.SelfReports[i].Standby
 		}

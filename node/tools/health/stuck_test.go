@@ -14,6 +14,7 @@ import (
 	"concordat/governance/organisation"
 	"concordat/governance/tables"
 	"concordat/node/client"
+	"concordat/node/nodeapi"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )
@@ -23,13 +24,13 @@ var alice, bob, carol = strings.Repeat("a", 64), strings.Repeat("b", 64), string
 // newThreeNodes returns the facts of a service that is well. Alice's node is the primary.
 func newThreeNodes() *Facts {
 	f := &Facts{
-		Network: &Network{Status: tables.ServiceOpen, Primary: alice},
-		Commits: Commits{Primary: alice, WaitMillis: 6000, TimeoutMillis: 6000},
+		Network: &nodeapi.Network{Status: tables.ServiceOpen, Primary: alice},
+		Commits: nodeapi.Commits{Primary: alice, WaitMillis: 6000, TimeoutMillis: 6000},
 	}
 	for i, name := range []string{"alice", "bob", "carol"} {
 		id, operator := []string{alice, bob, carol}[i], name+"'s operator"
 		f.Progress = append(f.Progress,
-			Progress{ID: id, Status: tables.NodeTrusted, SilentMillis: new(int64(5))})
+			nodeapi.Progress{ID: id, Status: tables.NodeTrusted, SilentMillis: new(int64(5))})
 		f.Nodes = append(f.Nodes, client.NodeInfo{ID: id, Status: "Trusted", Operator: operator})
 		f.Organisations = append(f.Organisations, organisation.Organisation{
 			Name: name, OperatorID: operator, Recorded: true, Active: true,
@@ -39,8 +40,8 @@ func newThreeNodes() *Facts {
 	return f
 }
 
-func stalled(part string) Report {
-	return Report{Stalled: &Stall{Part: part, AgeMillis: 12_300, Disables: part != "log"}}
+func stalled(part string) nodeapi.Report {
+	return nodeapi.Report{Stalled: &nodeapi.Stall{Part: part, AgeMillis: 12_300, Disables: part != "log"}}
 }
 
 // expectStuck compares all that a summary blames, so that no working node is named.
@@ -72,7 +73,7 @@ func TestStuckNodesAreNamed(t *testing.T) {
 			},
 		},
 		"only the node itself knows": {
-			func(f *Facts) { f.SelfReports = []SelfReport{{ID: bob, Report: stalled("flush")}} },
+			func(f *Facts) { f.SelfReports = []nodeapi.SelfReport{{ID: bob, Report: stalled("flush")}} },
 			"bob:flush", []string{"2 of 3 alive"},
 		},
 		"an unread log leaves the quorum": {
@@ -90,7 +91,7 @@ func TestStuckNodesAreNamed(t *testing.T) {
 			f.Progress[1].SilentMillis, f.Progress[2].Report = nil, stalled("disk")
 		}, "carol:disk", []string{"1 of 3 alive, 0 failures left; bob's node is silent"}},
 		"a node that was replaced": {
-			func(f *Facts) { f.SelfReports = []SelfReport{{ID: "old", Report: stalled("disk")}} },
+			func(f *Facts) { f.SelfReports = []nodeapi.SelfReport{{ID: "old", Report: stalled("disk")}} },
 			"", []string{"all is well"},
 		},
 		"writes wait, and no node is stuck": {
@@ -116,11 +117,11 @@ func TestStuckNodesAreNamed(t *testing.T) {
 		}, "", []string{"open, but writes wait 7s for their commit\n"}},
 		"no primary": {func(f *Facts) {
 			f.Network.Primary, f.Progress = "", nil
-			f.SelfReports = []SelfReport{{ID: alice, Report: stalled("processor")}}
+			f.SelfReports = []nodeapi.SelfReport{{ID: alice, Report: stalled("processor")}}
 		}, "alice:processor", []string{"no primary; alice's node aaaaaaaa… is stuck (processor)"}},
 		"asked at the site whose link is stuck": {func(f *Facts) {
 			f.Progress, f.IsPrimarySilent, f.Fault = nil, true, io.EOF
-			f.SelfReports = []SelfReport{{ID: carol, Report: stalled("link")}}
+			f.SelfReports = []nodeapi.SelfReport{{ID: carol, Report: stalled("link")}}
 			f.Work = []Work{{ID: alice, Fault: io.EOF}, {ID: bob, Fault: io.EOF}, {ID: carol}}
 		}, "carol:link", []string{"open, but carol's node cccccccc… is stuck (link)"}},
 		"standby": {
@@ -129,7 +130,7 @@ func TestStuckNodesAreNamed(t *testing.T) {
 		},
 		"a primary on standby": {
 			func(f *Facts) {
-				f.SelfReports = []SelfReport{{ID: alice, Report: Report{Standby: true}}}
+				f.SelfReports = []nodeapi.SelfReport{{ID: alice, Report: nodeapi.Report{Standby: true}}}
 			}, "",
 			[]string{"is on standby, but leads until another node can"},
 		},
@@ -282,7 +283,7 @@ func TestAnElectionBetweenTwoRequestsBlamesNobody(t *testing.T) {
 }
 
 func TestAStuckLinkIsNamedByBothEnds(t *testing.T) {
-	f := &Facts{Commits: Commits{Primary: "aaaaaaaa"}}
+	f := &Facts{Commits: nodeapi.Commits{Primary: "aaaaaaaa"}}
 	for part, want := range map[string]bool{"link": true, "replication": true, "disk": false} {
 		cure := describeCure(f, &Finding{NodeID: "b", Part: part})
 		fixture.Equal(t, strings.Contains(cure, "other end, node aaaaaaaa"), want, part)

@@ -29,10 +29,6 @@ const (
 	Critical          // the member's follower found that the service misbehaves
 )
 
-// SilenceTimeout is how long a node may be silent before it counts as dead: two election timeouts,
-// by default.
-const SilenceTimeout = 10 * time.Second
-
 // maxForeignBytes bounds a text from elsewhere within a line.
 const maxForeignBytes = 300
 
@@ -84,6 +80,8 @@ type Summary struct {
 	Waiting []string `json:"waiting,omitempty"`
 	Remedy  string   `json:"remedy,omitempty"`
 
+	// Conditions has a line for each reason for which a node turns work away, with what to do.
+	Conditions []string `json:"conditions,omitempty"`
 	// Tasks say who must do what.
 	Tasks []string `json:"tasks,omitempty"`
 
@@ -137,6 +135,7 @@ func Summarize(f *Facts, now time.Time) *Summary {
 	s.judgeKeyring(f, now)
 	s.judgeTime(f)
 	s.judgeJobs(&f.Time.Jobs)
+	s.judgeConditions(f)
 	s.noteRecovery(f)
 	s.noteEngines(f)
 	s.noteStrangers(f)
@@ -240,7 +239,7 @@ func (s *Summary) judgeNodes(f *Facts) {
 	s.Counts = c
 	s.Nodes = fmt.Sprintf("%d of %d alive, %s left", c.Alive, c.Trusted, escape.Plural(c.FailuresLeft, "failure", "failures"))
 	if silent > 0 {
-		if s.Severity == NotReady && (len(s.Stuck) > 0 || f.Commits.areLate()) {
+		if s.Severity == NotReady && (len(s.Stuck) > 0 || f.Commits.AreLate()) {
 			s.Nodes += "; " + describeSilent(f, silent) // the line about the service is taken
 		}
 		s.report(NotReady, describeSilent(f, silent))
@@ -338,7 +337,7 @@ func listCertificates(f *Facts) (list []certs.Certificate) {
 		leadTime = time.Duration(rule.DaysLeft) * 24 * time.Hour
 	}
 	add("the service's certificate", f.Network.Cert, leadTime)
-	add("the authority's certificate", f.Network.lastingAuthority(), 0)
+	add("the authority's certificate", f.Network.LastingAuthority(), 0)
 	if own := strings.TrimSpace(string(f.ServiceCert)); own != strings.TrimSpace(f.Network.Cert) &&
 		own != strings.TrimSpace(f.Network.Authority) {
 		add("your copy of the certificate in --service-cert", own, 0)

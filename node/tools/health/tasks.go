@@ -14,6 +14,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/node/boot"
 	"concordat/node/client"
+	"concordat/node/nodeapi"
 	"concordat/node/tools/consortium"
 )
 
@@ -53,7 +54,7 @@ func (s *Summary) nameOwners(f *Facts) {
 	} {
 		*line = names.Label(*line)
 	}
-	for _, lines := range [][]string{s.Repairs, s.Tasks} {
+	for _, lines := range [][]string{s.Repairs, s.Conditions, s.Tasks} {
 		for i := range lines {
 			lines[i] = names.Label(lines[i])
 		}
@@ -96,7 +97,7 @@ func (s *Summary) listTasks(f *Facts) {
 }
 
 // findWaiting returns an operator's node that runs and asks to join, or nil.
-func (f *Facts) findWaiting(operator string) *Progress {
+func (f *Facts) findWaiting(operator string) *nodeapi.Progress {
 	for i, p := range f.Progress {
 		isOwn := func(n client.NodeInfo) bool { return n.ID == p.ID && n.Operator == operator }
 		if operator != "" && p.Status == tables.NodePending && p.IsAlive() &&
@@ -132,7 +133,7 @@ var startPhases = map[boot.Phase]string{
 	boot.Joining: "it asks to join, or fetches the ledger",
 }
 
-func describeWaiting(p *Progress) string {
+func describeWaiting(p *nodeapi.Progress) string {
 	if p.WaitsBecause == "" {
 		return "node " + shortIDs([]string{p.ID}) +
 			" asks to join: if it gets no seat within a minute, members vote on the proposal that the node wrote to node/join_proposal.json in its operator's folder"
@@ -155,7 +156,7 @@ func (s *Summary) listOwnTask(f *Facts, o *organisation.Organisation) {
 		func(m tables.OpenMove) bool { return m.Operator == o.OperatorID })
 	isVacant := slices.ContainsFunc(f.Seating.Seats,
 		func(v VacantSeat) bool { return v.Operator != "" && v.Operator == o.OperatorID })
-	isSilent := slices.ContainsFunc(f.Progress, func(p Progress) bool {
+	isSilent := slices.ContainsFunc(f.Progress, func(p nodeapi.Progress) bool {
 		return !p.IsAlive() &&
 			slices.Contains(o.Nodes,
 				organisation.Node{ID: p.ID, Status: string(tables.NodeTrusted)})

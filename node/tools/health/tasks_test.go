@@ -9,6 +9,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/node/boot"
 	"concordat/node/client"
+	"concordat/node/nodeapi"
 	"concordat/tests/fixture"
 )
 
@@ -60,13 +61,13 @@ func TestStatusSaysWhoMustDoWhat(t *testing.T) {
 			"something is left to do", "bob's node bbbbbbbb… gets no seat, because why", Notice,
 		},
 	} {
-		f := &Facts{Network: &Network{Status: tables.ServiceOpen, Primary: "a"}}
+		f := &Facts{Network: &nodeapi.Network{Status: tables.ServiceOpen, Primary: "a"}}
 		for _, name := range []string{"alice", "bob"} {
 			id, operator := strings.Repeat(name[:1], 64), name[:1]+"0"
 			f.Nodes = append(f.Nodes, client.NodeInfo{ID: id, Status: "Trusted", Operator: operator})
 			fixture.Decode(t, []byte(`{"rpcInterfaces":{"i":{"publishedAddress":"`+name+`:8000"}}}`),
 				&f.Nodes[len(f.Nodes)-1])
-			f.Progress = append(f.Progress, Progress{ID: id, Status: "Trusted", SilentMillis: new(int64)})
+			f.Progress = append(f.Progress, nodeapi.Progress{ID: id, Status: "Trusted", SilentMillis: new(int64)})
 			f.Organisations = append(f.Organisations, organisation.Organisation{
 				Name: name, MemberID: name, OperatorID: operator, Recorded: true, Active: true,
 				Nodes: []organisation.Node{{ID: id, Status: "Trusted"}},

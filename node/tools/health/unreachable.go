@@ -6,27 +6,28 @@ import (
 	"slices"
 
 	"concordat/governance/tables"
+	"concordat/node/nodeapi"
 )
 
 // fetchUnreachable asks a node for the joiners that get no vote because a dial fails. A node that
 // does not say has none.
 func fetchUnreachable(ctx context.Context,
-	get func(context.Context, string, any) error) []Progress {
-	var lag struct{ Nodes []Progress }
-	if get(ctx, "/node/network/lag", &lag) != nil {
+	get func(context.Context, string, any) error) []nodeapi.Progress {
+	var lag nodeapi.Lag
+	if get(ctx, nodeapi.LagPath, &lag) != nil {
 		return nil
 	}
 	return findUnreachable(lag.Nodes)
 }
 
-func findUnreachable(nodes []Progress) []Progress {
-	return slices.DeleteFunc(slices.Clone(nodes), func(p Progress) bool {
+func findUnreachable(nodes []nodeapi.Progress) []nodeapi.Progress {
+	return slices.DeleteFunc(slices.Clone(nodes), func(p nodeapi.Progress) bool {
 		return !p.Unreachable || !p.IsAlive()
 	})
 }
 
 // describeUnreachable names the first of these joiners, and the remedy.
-func describeUnreachable(nodes []Progress) string {
+func describeUnreachable(nodes []nodeapi.Progress) string {
 	return fmt.Sprintf("node %s stays Pending, because %s: open that port, or correct the address",
 		shortIDs([]string{nodes[0].ID}), quote(nodes[0].WaitsBecause))
 }

@@ -11,18 +11,13 @@ import (
 	"concordat/governance/tables"
 	"concordat/node/boot"
 	"concordat/node/client"
+	"concordat/node/nodeapi"
 	"concordat/node/tools/roster"
 )
 
-// Upgrade is the response of GET /node/network/upgrade.
+// Upgrade is what a node says of an upgrade, and what the code that may join adds to that.
 type Upgrade struct {
-	Upgrade   *tables.CodeUpgrade // nil if none is under way
-	SeatsLeft []string            `json:"seats_left"`
-	Unlisted  bool
-	// Nodes of 0.4.0 tell none of the following.
-	TrialEnds time.Time `json:"trial_ends"`
-	Features  []string  // those in use
-	Nodes     []SeatProgram
+	nodeapi.Upgrade
 
 	labels []string // of SeatsLeft
 	// listed names the code that may join, in words.
@@ -33,13 +28,6 @@ type Upgrade struct {
 	listsHardware   bool
 }
 
-// SeatProgram compares the program of a node or vacant seat with the features in use.
-type SeatProgram struct {
-	ID      string `json:"node_id"`
-	Version string
-	Lacks   []string
-}
-
 // EndTrialCommand is the line that proposes to drop the old code.
 const EndTrialCommand = "concordat gov upgrade --end-trial --vote"
 
@@ -48,7 +36,7 @@ const overdueAfter = time.Hour
 
 // FetchUpgrade asks a node for the upgrade in force. Those of 0.3.0 and before respond with 404.
 func FetchUpgrade(ctx context.Context, c *client.Client) (u Upgrade, err error) {
-	err = c.GetJSON(ctx, "/node/network/upgrade", &u)
+	err = c.GetJSON(ctx, nodeapi.UpgradePath, &u)
 	return u, err
 }
 
@@ -63,7 +51,7 @@ func (f *Facts) fetchUpgrade(ctx context.Context, c *client.Client) {
 		}
 		u.listsSNP = len(p.SNP.HostData)+len(p.SNP.Measurements) > 0
 		u.listed = shortIDs(slices.Concat(lists...))
-		u.hasSeveralCodes = u.Upgrade == nil &&
+		u.hasSeveralCodes = u.Voted == nil &&
 			slices.ContainsFunc(lists, func(list []string) bool { return len(list) > 1 })
 	}
 	if len(u.SeatsLeft) > 0 {
@@ -86,8 +74,8 @@ func (s *Summary) judgeUpgrade(f *Facts, now time.Time) {
 			s.addTask("%s runs %s, which ignores or misreads %s: restart it with a newer program, as `concordat upgrade plan` says, or have members stop using what the node lacks", node, quote(n.Version), quote(features.Describe(n.Lacks)))
 		}
 	}
-	if u.Upgrade != nil && !u.TrialEnds.IsZero() {
-		length := time.Duration(u.Upgrade.Days()) * 24 * time.Hour
+	if u.Voted != nil && !u.TrialEnds.IsZero() {
+		length := time.Duration(u.Voted.Days()) * 24 * time.Hour
 		if left := u.TrialEnds.Sub(now); left < -overdueAfter || left > length+overdueAfter {
 			s.report(Notice, "the old code stays listed for longer than members voted")
 			s.addTask("by this machine's clock, the upgrade's trial does not end when it should: start a node that is down, check the nodes' clocks, or have members run `%s`", EndTrialCommand)
@@ -104,12 +92,12 @@ func (s *Summary) judgeUpgrade(f *Facts, now time.Time) {
 
 // describeUpgrade says who must do what.
 func describeUpgrade(f *Facts) string {
-	isDown := func(p Progress) bool { return p.Status == tables.NodeTrusted && !p.IsAlive() }
+	isDown := func(p nodeapi.Progress) bool { return p.Status == tables.NodeTrusted && !p.IsAlive() }
 	hasDownNode := slices.ContainsFunc(f.Progress, isDown)
 	switch u := &f.Upgrade; {
 	case u.hasSeveralCodes:
 		return "nodes with more than one code may join, as during an upgrade: the new program's `concordat upgrade plan` says who does what next"
-	case u.Upgrade == nil:
+	case u.Voted == nil:
 		return ""
 	case u.Unlisted:
 		return "the upgrade's new code is no longer listed as trusted: members run `concordat gov upgrade` with the code that they want"

@@ -12,6 +12,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/node/boot"
 	"concordat/node/client"
+	"concordat/node/nodeapi"
 )
 
 // Seat is what the node at an address says about its boot. It is never verified.
@@ -54,7 +55,7 @@ func (f *Facts) isServing() bool {
 // are also asked before the primary is, so what they said may be outdated.
 func (f *Facts) HasLateNode() bool {
 	return slices.ContainsFunc(f.Seats, func(s Seat) bool {
-		return s.WaitingFor != "" && slices.ContainsFunc(f.Progress, func(p Progress) bool {
+		return s.WaitingFor != "" && slices.ContainsFunc(f.Progress, func(p nodeapi.Progress) bool {
 			return p.ID == s.Node && p.Status == tables.NodeTrusted
 		})
 	})

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"concordat/governance/tables"
+	"concordat/node/nodeapi"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )
@@ -25,7 +26,7 @@ func TestANodeWithASeatIsLateUntilItServes(t *testing.T) {
 			fmt.Fprintf(w, `{"node_id":"b","phase":%q,"waiting_for":"shares"}`, phase)
 		})
 		for _, status := range []tables.NodeStatus{tables.NodeTrusted, tables.NodePending} {
-			f := &Facts{Progress: []Progress{
+			f := &Facts{Progress: []nodeapi.Progress{
 				{ID: "a", Status: tables.NodeTrusted}, {ID: "b", Status: status},
 			}}
 			f.probeBoot(t.Context(), node.URL)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"concordat/governance/electorate"
+	"concordat/node/nodeapi"
 	"concordat/tests/fixture"
 )
 
@@ -18,7 +19,7 @@ func TestAllIsNotWellAboveAWarning(t *testing.T) {
 			f.Readiness.AuthorityAt = 1
 		},
 		"does not take part": func(f *Facts) { f.Seats = []Seat{{Address: "a:1", WaitingFor: "a seat"}} },
-		"cannot be reached":  func(f *Facts) { f.Unreachable = []Progress{{ID: "d"}} },
+		"cannot be reached":  func(f *Facts) { f.Unreachable = []nodeapi.Progress{{ID: "d"}} },
 	} {
 		f := readyFacts()
 		fixture.Equal(t, Summarize(f, time.Now()).Well, true)

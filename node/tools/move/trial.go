@@ -12,6 +12,7 @@ import (
 	"concordat/ledger/base/retry"
 	"concordat/ledger/keys"
 	"concordat/node/client"
+	"concordat/node/nodeapi"
 )
 
 const (
@@ -67,18 +68,9 @@ func (t *Trial) Await(ctx context.Context) (note string, err error) {
 // the operator that asks for a seat. That is another machine's if this folder's node has the seat.
 func (t *Trial) observe(ctx context.Context, node *client.Client,
 	operator string) (isOpen, isMissed bool, err error) {
-	var lag struct {
-		Nodes []struct {
-			ID           string `json:"node_id"`
-			Operator     string
-			Status       tables.NodeStatus
-			Stopped      bool
-			Unreachable  bool
-			SilentMillis *int64 `json:"last_received_ms"`
-		}
-	}
+	var lag nodeapi.Lag
 	// This comes first: a backup forwards it, and then the next read of the connection too.
-	if err := node.GetJSON(ctx, "/node/network/lag", &lag); err != nil {
+	if err := node.GetJSON(ctx, nodeapi.LagPath, &lag); err != nil {
 		return false, false, err
 	}
 	var state State
@@ -87,8 +79,7 @@ func (t *Trial) observe(ctx context.Context, node *client.Client,
 	}
 	own, hasSeat := t.folder.nodeID(), false
 	for _, n := range lag.Nodes {
-		if n.Operator == operator && n.SilentMillis != nil &&
-			*n.SilentMillis < askingTimeout.Milliseconds() {
+		if n.Operator == operator && n.WasHeardWithin(askingTimeout) {
 			isMissed = isMissed || n.Unreachable
 			hasSeat = hasSeat || n.ID == own && n.Status == tables.NodeTrusted && !n.Stopped
 		}

@@ -181,7 +181,7 @@ func (p *page) writeExitCodes() {
 		{cmdutil.ExitOK, "success; a node was told to stop"},
 		{cmdutil.ExitError, "failure; a node refused to start or could not continue"},
 		{cmdutil.ExitUsage, "the command line is wrong; or the program crashed"},
-		{cmdutil.ExitNotReady, "not ready, not committed, timed out or interrupted: a retry may succeed"},
+		{cmdutil.ExitNotReady, "not ready, not committed, timed out or interrupted: a retry may succeed. If a command has printed the id of its proposal, go on with that"},
 		{cmdutil.ExitRefused, "verification failed; a follower found a fork or a rollback"},
 		{cmdutil.ExitBehind, "a backup or a follower lags more than allowed, or the follower does not run"},
 		{78, "a node under a service manager (`NOTIFY_SOCKET`): every restart would fail in the same way"},

@@ -14,6 +14,7 @@ import (
 	"concordat/js-apps/bundle"
 	"concordat/ledger/base/atomicfile"
 	"concordat/ledger/base/textfile"
+	"concordat/node/nodeapi"
 )
 
 const (
@@ -98,10 +99,8 @@ func (s *Sandbox) writeAuthority(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
-	var network struct {
-		Authority string `json:"ca_certificate"`
-	}
-	if err := c.GetJSON(ctx, "/node/network", &network); err != nil {
+	var network nodeapi.Network
+	if err := c.GetJSON(ctx, nodeapi.NetworkPath, &network); err != nil {
 		return err
 	}
 	if network.Authority != "" {

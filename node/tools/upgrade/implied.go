@@ -4,9 +4,9 @@
 package upgrade
 
 import (
-	"fmt"
 	"slices"
 
+	"concordat/governance/features"
 	"concordat/governance/tables"
 	"concordat/node/run"
 	"concordat/node/tools/nodeline"
@@ -41,11 +41,28 @@ func (s *State) impliedProgram(r *Request, isVoted bool) (program, error) {
 		own.note = ownProgramNote
 		return own, nil
 	case isVoted:
-		return program{Code: s.votedCode(), note: nextUpgradeNote}, nil
+		return program{Code: s.votedCode(), note: nextUpgradeNote, isOtherBuild: mayBeOwn}, nil
 	case !wantsNext && s.runsOnlyListedCode():
-		return program{Code: s.trusted[0].code, note: nextUpgradeNote}, nil
+		return program{
+			Code: s.trusted[0].code, note: nextUpgradeNote, isOtherBuild: mayBeOwn, isOnlyRunning: true,
+		}, nil
 	}
 	return program{}, s.askForCode()
+}
+
+// Conclusion returns the last line of a plan whose steps are all done, and whether nothing is left
+// of the upgrade that the caller may have meant.
+func (s *State) Conclusion() (line string, done bool) {
+	const otherBuild = "The nodes do not run this build, and no upgrade to it has begun."
+	switch t := s.target; {
+	case t.isOnlyRunning && t.isOtherBuild:
+		return otherBuild, false
+	case t.isOnlyRunning:
+		return "No upgrade is under way.", true
+	case t.isOtherBuild:
+		return "The last upgrade is on trial. " + otherBuild, true
+	}
+	return "The upgrade is complete.", true
 }
 
 func (s *State) askForCode() error {
@@ -69,13 +86,6 @@ func (s *State) runsOnlyListedCode() bool {
 // tell no version.
 func (s *State) hasOlderNode() bool {
 	return slices.ContainsFunc(s.trusted, func(n *node) bool {
-		return slices.Compare(parseRelease(n.program.Version), parseRelease(run.Version)) < 0
+		return features.CompareVersions(n.program.Version, run.Version) < 0
 	})
-}
-
-// parseRelease returns the three numbers of a version, with zeros for those that it lacks.
-func parseRelease(version string) []int {
-	numbers := make([]int, 3)
-	_, _ = fmt.Sscanf(version, "%d.%d.%d", &numbers[0], &numbers[1], &numbers[2])
-	return numbers
 }

@@ -58,3 +58,14 @@ func TestAFileThatIsNoNodeGetsAWarning(t *testing.T) {
 		fixture.Equal(t, strings.HasPrefix(p.note, "WARNING"), warns, content)
 	}
 }
+
+func TestANewBuildOfTheSameVersionIsNotCalledComplete(t *testing.T) {
+	s := newState()
+	for _, n := range s.trusted {
+		n.program.Version = run.Version
+	}
+	s.target = fixture.Must(s.targetProgram(&Request{PlanOnly: true}))(t)
+	line, done := s.Conclusion()
+	fixture.Contains(t, line, "no upgrade to it has begun")
+	fixture.Equal(t, done, false)
+}

@@ -227,8 +227,8 @@ func (s *State) seatStep(n *node, isFirst bool) Step {
 func (s *State) Notes() (notes []string) {
 	notes = DescribeConstitution(s.constitution, s.nextConstitution())
 	notes = slices.Concat(notes, s.describeFeatures(), s.describeWayBack())
-	if s.codeNote != "" {
-		notes = append(notes, s.codeNote)
+	if s.target.note != "" {
+		notes = append(notes, s.target.note)
 	}
 	if len(s.seatsLeft()) > 0 && !s.primaryKnowsUpgrades() {
 		notes = append(notes, "The primary is of an earlier release, so the first new node needs a vote of its own.",

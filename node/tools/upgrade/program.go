@@ -27,6 +27,9 @@ type program struct {
 	support features.Support
 	// note tells members how the code was chosen, or what speaks against it.
 	note string
+	// isOnlyRunning is set if neither the request nor a vote names the code. isOtherBuild is set if
+	// the nodes could run this very program instead.
+	isOnlyRunning, isOtherBuild bool
 }
 
 // releaseMarks has, newest first, a text that each release was the first to have in its program. A

@@ -20,6 +20,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/base/silence"
 	"concordat/node/client"
+	"concordat/node/nodeapi"
 	"concordat/node/tools/consortium"
 	"concordat/node/tools/health"
 	"concordat/node/tools/roster"
@@ -48,7 +49,7 @@ type State struct {
 	Code Code
 
 	support   features.Support // of Code; without a version if that is not known
-	codeNote  string           // see program.note
+	target    program          // how Code was chosen
 	features  []string         // in use; nil if no node tells
 	trialDays *int             // requested
 	endTrial  bool
@@ -59,7 +60,7 @@ type State struct {
 	format       tables.QuoteFormat
 	policy       *client.JoinPolicy
 	constitution string
-	network      network
+	network      nodeapi.Network
 	auto         bool // nodes should have command.type Auto
 	maxNodeDays  int
 	trusted      []*node
@@ -70,20 +71,13 @@ type State struct {
 	records      []consortium.Step
 }
 
-// network is the response of GET /node/network.
-type network struct {
-	health.Network
-	Replacements *struct{ Left int }
-}
-
 // node is a node as the primary sees it, or a vacant seat.
 type node struct {
-	health.Progress
-	Operator string
+	nodeapi.Progress
 
 	label, address string
 	code           Code
-	program        health.SeatProgram // zero if no node tells
+	program        nodeapi.SeatProgram // zero if no node tells
 	// knowsUpgrades: its program acts on set_code_upgrade. Those up to 0.3.0 do not.
 	knowsUpgrades bool
 }
@@ -124,14 +118,14 @@ func Fetch(ctx context.Context, c *client.Client, r *Request) (s *State, err err
 	if err != nil {
 		return nil, err
 	}
-	s.Code, s.support, s.codeNote = target.Code, target.support, target.note
+	s.Code, s.support, s.target = target.Code, target.support, target
 	return s, s.checkFeatures()
 }
 
 const govVersion = "?api-version=2024-07-01"
 
 func (s *State) fetchRules(ctx context.Context, c *client.Client) (err error) {
-	if err := c.GetJSON(ctx, "/node/network", &s.network); err != nil {
+	if err := c.GetJSON(ctx, nodeapi.NetworkPath, &s.network); err != nil {
 		return err
 	}
 	if s.policy, err = c.JoinPolicy(ctx); err != nil {
@@ -156,8 +150,8 @@ func (s *State) fetchRules(ctx context.Context, c *client.Client) (err error) {
 }
 
 func (s *State) fetchNodes(ctx context.Context, c *client.Client) error {
-	var lag struct{ Nodes []node }
-	if err := c.GetJSON(ctx, "/node/network/lag", &lag); err != nil {
+	var lag nodeapi.Lag
+	if err := c.GetJSON(ctx, nodeapi.LagPath, &lag); err != nil {
 		return err
 	}
 	members, err := c.Members(ctx)
@@ -167,11 +161,7 @@ func (s *State) fetchNodes(ctx context.Context, c *client.Client) error {
 	rows, err := c.Machines(ctx)
 	names := roster.FromLists(members, rows)
 	for _, row := range rows {
-		n := &node{}
-		if i := slices.IndexFunc(lag.Nodes, func(l node) bool { return l.ID == row.ID }); i >= 0 {
-			n = &lag.Nodes[i]
-		}
-		n.ID, n.label = row.ID, names.NodeLabel(row.ID)
+		n := &node{Progress: lag.Of(row.ID), label: names.NodeLabel(row.ID)}
 		if all := slices.Sorted(maps.Keys(row.Interfaces)); len(all) > 0 {
 			n.address = row.Interfaces[all[0]].Address
 		}
@@ -242,8 +232,8 @@ func (s *State) fetchVacantSeats(ctx context.Context, c *client.Client) error {
 	for _, seat := range vacant.Seats {
 		if seat.Address != "" {
 			s.vacant = append(s.vacant, &node{
-				Progress: health.Progress{ID: seat.ID, Stopped: true}, Operator: seat.Operator,
-				label: "the vacant seat", address: seat.Address,
+				Progress: nodeapi.Progress{ID: seat.ID, Stopped: true, Operator: seat.Operator},
+				label:    "the vacant seat", address: seat.Address,
 			})
 		}
 	}
@@ -279,12 +269,12 @@ func (s *State) isMixed() bool {
 
 // adopt takes from a node's response what is not known yet.
 func (s *State) adopt(u *health.Upgrade) {
-	s.voted, s.trialEnds = cmp.Or(s.voted, u.Upgrade), cmp.Or(s.trialEnds, u.TrialEnds)
+	s.voted, s.trialEnds = cmp.Or(s.voted, u.Voted), cmp.Or(s.trialEnds, u.TrialEnds)
 	if s.features == nil {
 		s.features = u.Features
 	}
 	for _, n := range slices.Concat(s.trusted, s.vacant) {
-		isOwn := func(p health.SeatProgram) bool { return p.ID == n.ID }
+		isOwn := func(p nodeapi.SeatProgram) bool { return p.ID == n.ID }
 		if i := slices.IndexFunc(u.Nodes, isOwn); i >= 0 {
 			n.program = u.Nodes[i]
 		}

@@ -15,7 +15,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/node/client"
 	"concordat/node/config"
-	"concordat/node/tools/health"
+	"concordat/node/nodeapi"
 	"concordat/tests/fixture"
 )
 
@@ -23,8 +23,10 @@ var oldCode, newCode = Code{HostData: strings.Repeat("0", 64)}, Code{HostData: s
 
 func newNode(name string, code Code) *node {
 	return &node{
-		Progress: health.Progress{ID: strings.Repeat(name, 64), SilentMillis: new(int64)},
-		Operator: strings.Repeat(name, 64), label: name, address: name + ":1", code: code, knowsUpgrades: true,
+		Progress: nodeapi.Progress{
+ID: strings.Repeat(name, 64), Operator: strings.Repeat(name, 64), SilentMillis: new(int64),
+},
+label: name, address: name + ":1", code: code, knowsUpgrades: true,
 	}
 }
 
@@ -36,7 +38,7 @@ func newState() *State {
 		trusted: []*node{newNode("a", oldCode), newNode("b", oldCode), newNode("c", oldCode)},
 	}
 	s.policy.Virtual.HostData = []string{oldCode.HostData}
-	s.network.Primary, s.network.Replacements = s.trusted[0].ID, &struct{ Left int }{9}
+	s.network.Primary, s.network.Replacements = s.trusted[0].ID, &nodeapi.Replacements{Left: 9}
 	return s
 }
 
@@ -170,7 +172,7 @@ func TestThePlanMovesDeadNodesFirstAndThePrimaryLast(t *testing.T) {
 	for i, want := range []string{"gov upgrade --host-data 1111", "c:1, which is down", "Restart b", "a:1 with the new program, as after a reboot (`concordat up`", "a trial of 7 days"} {
 		fixture.Contains(t, s.DescribeStepsLeft()[i], want)
 	}
-	s.trusted, s.network.Approval = s.trusted[:2], &health.ApprovalRule{}
+	s.trusted, s.network.Approval = s.trusted[:2], &nodeapi.ApprovalRule{}
 	fixture.Contains(t, s.DescribeStepsLeft()[1], "Restart b", "pauses the service")
 	s.auto = false
 	fixture.Contains(t, s.DescribeStepsLeft()[1], "beside b at b:1, with command.type Join")
@@ -181,7 +183,7 @@ func TestThePlanMovesDeadNodesFirstAndThePrimaryLast(t *testing.T) {
 func TestThePlanStopsNoNodeBeforeAStuckOneKeepsUp(t *testing.T) {
 	s := newState()
 	stuck := s.trusted[2]
-	stuck.Stalled = &health.Stall{Part: "disk", Disables: true}
+	stuck.Stalled = &nodeapi.Stall{Part: "disk", Disables: true}
 	fixture.Contains(t, s.DescribeStepsLeft()[1], "Restart c")
 	stuck.code = s.Code
 	fixture.Contains(t, s.DescribeStepsLeft()[1], "Restart no other node until c", "(disk)")

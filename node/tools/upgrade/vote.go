@@ -174,7 +174,7 @@ func (s *State) dropCode() []consortium.Step {
 func (s *State) replacementRule() []consortium.Step {
 	inForce, seats := s.network.Replacements, slices.Concat(s.trusted, s.vacant)
 	if len(seats) < health.MinFaultTolerantNodes || inForce != nil &&
-		(inForce.Left >= max(len(s.seatsLeft()), 1) || s.rule == nil) {
+		(inForce.Left >= uint64(max(len(s.seatsLeft()), 1)) || s.rule == nil) {
 		return nil
 	}
 	if inForce != nil {

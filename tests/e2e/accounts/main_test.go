@@ -73,6 +73,7 @@ func buildApp(a *app.App) error {
 	}, app.Auth(app.NoAuth))
 	a.ServeEvents("/go/events", app.Auth(app.UserCert, app.JWT, named))
 	addOrganisationEndpoints(a, named)
+	addRevocationEndpoints(a)
 	return nil
 }
 

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"slices"
 	"time"
 
@@ -287,7 +286,7 @@ func writePin(name string, p *pin.Pin) error {
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(name, append(text, '\n'), 0o644); err != nil {
+	if err := cmdutil.WriteOutputFile(name, append(text, '\n'), 0o644); err != nil {
 		return fmt.Errorf("--pin: %w", err)
 	}
 	return nil

@@ -112,6 +112,7 @@ func (a app) runBackup(c *cobra.Command, f *runFlags, target string) error {
 	j := &backup.Job{
 		To: to, Staging: staging, ServiceCert: cert, NodeSignatures: f.target.nodeSignatures,
 		OnProgress: a.progressPrinter("copied"),
+		OnBusy:     func() { fmt.Fprintln(a.Err, "waiting for another run of this backup") },
 	}
 	backupID := f.target.backupID(c, target)
 	from, closeSource, err := a.openSource(ctx, f, cert, staging)
@@ -234,7 +235,7 @@ func (r *runReport) writeText(w io.Writer) {
 	}
 	r.writeKeyrings(w)
 	if r.Waiting != "" {
-		fmt.Fprintf(w, "  %s is not copied yet: the backup ends before its evidence\n", r.Waiting)
+		fmt.Fprintf(w, "  %s is not copied yet: its evidence is in no complete ledger file\n", r.Waiting)
 	}
 }
 

@@ -35,7 +35,7 @@ func (a app) finishKeyring(ctx context.Context, j *backup.Job, r *backup.Result,
 	if r != nil {
 		u = r.Keyring
 	}
-	if u == nil && runErr != nil && ctx.Err() == nil {
+	if u == nil && runErr != nil && !errors.Is(runErr, backup.ErrBusy) && ctx.Err() == nil {
 		u, err = j.ExpireKeyring(ctx)
 	}
 	if u != nil && urls != "" {

@@ -97,6 +97,8 @@ func WithCopyExitCode(err error) error {
 	switch {
 	case errors.Is(err, backup.ErrRefused):
 		return Refused(err)
+	case errors.Is(err, backup.ErrBusy):
+		return NotReady(err)
 	case errors.Is(err, context.Canceled):
 		return NotReady(fmt.Errorf("interrupted: run the command again to go on: %w", err))
 	}
@@ -108,6 +110,9 @@ func WithCopyExitCode(err error) error {
 func ExitCode(err error) int {
 	if c, ok := errors.AsType[*run.ExitError](err); ok {
 		return c.Code
+	}
+	if errors.Is(err, client.ErrUnknown) {
+		return ExitError // whatever the last attempt met, an earlier one may have written
 	}
 	var s *client.ServiceError
 	unavailable := errors.As(err, &s) && s.Status == http.StatusServiceUnavailable
@@ -136,6 +141,7 @@ func (a *App) ReportError(command string, err error) int {
 		return code
 	case code == ExitUsage:
 		text += fmt.Sprintf("; see `%s --help`", command)
+	case errors.Is(err, client.ErrUnknown): // the error ends with its own advice
 	case errors.Is(err, syscall.ECONNREFUSED):
 		text += ": is the service running there? Name its address with --url"
 	case isNotOpen(err):

@@ -42,5 +42,8 @@ func withExitCode(err error) error {
 	if isDenied || errors.Is(err, disclosed.ErrNotProven) {
 		return cmdutil.Refused(err)
 	}
+	if errors.Is(err, client.ErrUnknown) { // a repeat only records one more read
+		return cmdutil.NotReady(err)
+	}
 	return err
 }

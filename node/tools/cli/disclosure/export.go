@@ -15,6 +15,7 @@ import (
 
 	"concordat/ledger/base/escape"
 	"concordat/ledger/disclosure"
+	"concordat/ledger/txtime"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/disclosed"
 )
@@ -96,14 +97,17 @@ type chainReport struct {
 	Pages   int                  `json:"pages"`
 	Rows    uint64               `json:"rows"`
 	Gaps    []disclosed.Gap      `json:"gaps"`
-	File    string               `json:"file,omitempty"`
+	Steps   []txtime.Step        `json:"steps,omitempty"`
+	// LacksSteps is set if a node of 0.5.0 made a page.
+	LacksSteps bool   `json:"steps_unknown,omitempty"`
+	File       string `json:"file,omitempty"`
 }
 
 func newChainReport(chain *disclosed.Chain) *chainReport {
 	r := &chainReport{
 		Verdict: verdictComplete, Scope: chain.Last.Scope, PeriodEnded: chain.PeriodEnded(),
 		Through: chain.Last.Signature, Pages: chain.Pages, Rows: chain.Rows,
-		Gaps: append([]disclosed.Gap{}, chain.Gaps...),
+		Gaps: chain.AllGaps(), Steps: chain.Steps, LacksSteps: chain.LacksSteps,
 	}
 	switch {
 	case len(chain.GapsInPeriod()) > 0:
@@ -140,7 +144,7 @@ func (a app) exportAndReport(e *tableExport, folder disclosed.Folder, c *disclos
 	if r.File != e.file {
 		return cmdutil.Refused(errors.New("the period has gaps, so no file was written: --allow-gaps writes the other rows"))
 	}
-	return cmdutil.Refused(errors.New("the period has gaps: if an operator can restore the ledger files, fetch into a new folder afterwards"))
+	return cmdutil.Refused(errors.New("the period has gaps: fetch into a new folder once an operator has restored the ledger files or, for a wrong clock, members have granted a period that has the whole step"))
 }
 
 func (r *chainReport) writeText(w io.Writer) {
@@ -151,6 +155,8 @@ func (r *chainReport) writeText(w io.Writer) {
 		fmt.Fprintf(w, "INCOMPLETE: %s, and others may be missing\n", rows)
 	case r.Verdict == verdictGapsOutside:
 		fmt.Fprintf(w, "verified: %s; the gaps are outside the period, unless a clock was set back\n", rows)
+	case len(r.Steps) > 0 || r.LacksSteps:
+		fmt.Fprintf(w, "verified: %s, which are all that the ledger dates in the period\n", rows)
 	case r.PeriodEnded:
 		fmt.Fprintf(w, "verified: %s, and none is missing\n", rows)
 	default:
@@ -166,6 +172,12 @@ func (r *chainReport) writeText(w io.Writer) {
 	fmt.Fprintf(w, "  root     %s\n", escape.Line(r.Through.Root))
 	for _, gap := range r.Gaps {
 		fmt.Fprintf(w, "  GAP      %s\n", gap)
+	}
+	for _, step := range r.Steps {
+		fmt.Fprintf(w, "  STEP     %s, so rows may be misdated by as much\n", step)
+	}
+	if r.LacksSteps {
+		fmt.Fprintln(w, "  clock    A node of 0.5.0 made pages, and names no wrong clock: fetch them anew after the upgrade.")
 	}
 	if r.File != "" {
 		fmt.Fprintf(w, "  written  %s\n", escape.Line(r.File))

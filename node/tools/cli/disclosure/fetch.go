@@ -64,6 +64,11 @@ func (a app) runFetch(ctx context.Context, f *fetchFlags, dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
+	if f.export.file != "" { // the ledger records each read
+		if err := cmdutil.CheckOutputFile(f.export.file); err != nil {
+			return err
+		}
+	}
 	folder := disclosed.Folder{Dir: dir, ServiceCert: cert}
 	visit := a.newPageVisitor(&f.export)
 	chain, err := folder.Walk(visit)

@@ -1,14 +1,12 @@
 package disclosure
 
 import (
-	"bytes"
 	"fmt"
 	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"concordat/ledger"
-	"concordat/ledger/base/atomicfile"
 	"concordat/ledger/disclosure"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/disclosed"
@@ -80,8 +78,7 @@ func (a app) runProve(f *proveFlags, dir string) error {
 	if err != nil {
 		return err
 	}
-	err = atomicfile.Write(f.out, bytes.NewReader(file), atomicfile.Options{DirSyncOptional: true})
-	if err != nil {
+	if err := cmdutil.WriteOutputFile(f.out, file, 0o600); err != nil {
 		return err
 	}
 	return a.printRow(row)

@@ -24,10 +24,11 @@ import (
 type memberFlags struct {
 	cmdutil.ServiceFlags
 	vaultFlags
-	signer cmdutil.SignerFlags
-	memory cmdutil.MemoryFlags // only for proposals and ballots
-	wait   bool
-	commit cmdutil.CommitFlags
+	signer    cmdutil.SignerFlags
+	memory    cmdutil.MemoryFlags // only for proposals and ballots
+	unchecked bool                // likewise
+	wait      bool
+	commit    cmdutil.CommitFlags
 }
 
 func (f *memberFlags) addFlags(c *cobra.Command, env func(string) string) {
@@ -72,10 +73,10 @@ func (a app) waitCommitted(ctx context.Context, f *memberFlags, service *client.
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		return false,
-			cmdutil.NotReady(fmt.Errorf("transaction %s is not committed after %s: it may still commit, ask again with a longer --timeout", id, f.commit.Limit()))
+			cmdutil.NotReady(fmt.Errorf("transaction %s is not committed after %s: it may still commit, so look with `concordat gov show` before you repeat a proposal", id, f.commit.Limit()))
 	case err != nil && !errors.Is(err, client.ErrInvalid):
 		return false,
-			cmdutil.NotReady(fmt.Errorf("the service recorded it as transaction %s, but does not tell whether that is committed: %w. Ask another node with --url", id, err))
+			cmdutil.NotReady(fmt.Errorf("the service recorded it as transaction %s, but does not tell whether that is committed: %w. Before you repeat a proposal, ask another node with `concordat gov show --url`", id, err))
 	}
 	return err == nil, err
 }
@@ -157,8 +158,8 @@ func (a app) proposeCmd() *cobra.Command {
 
 type proposeFlags struct {
 	memberFlags
-	note                    cmdutil.NoteFlags
-	vote, dryRun, unchecked bool
+	note         cmdutil.NoteFlags
+	vote, dryRun bool
 }
 
 // addProposeFlags declares the flags of commands that submit proposals.
@@ -203,20 +204,13 @@ func (a app) runPropose(ctx context.Context, f *proposeFlags, args []string) err
 	return a.submitProposal(ctx, f, args[0], text)
 }
 
-// checkProposal looks for what the service would not refuse. name says where the proposal is from.
-func (a app) checkProposal(ctx context.Context, f *proposeFlags, name string, text []byte) error {
-	if f.unchecked {
-		return nil
-	}
-	if err := cmp.Or(checkNoPrivateKeys(text), a.checkBundles(ctx, text)); err != nil {
-		return fmt.Errorf("%s: %w (--unchecked sends it anyway)", name, err)
-	}
-	return nil
-}
-
 // submitProposal signs and sends a proposal, or does what else the flags ask for.
 func (a app) submitProposal(ctx context.Context, f *proposeFlags, name string, text []byte) error {
-	if err := cmp.Or(f.validate(), a.checkProposal(ctx, f, name, text)); err != nil {
+	service, _ := f.Connect() // without it, the step that needs the service says why
+	if service != nil {
+		defer service.Close()
+	}
+	if err := cmp.Or(f.validate(), a.checkProposal(ctx, &f.memberFlags, service, name, text)); err != nil {
 		return err
 	}
 	switch {
@@ -234,14 +228,11 @@ func (a app) submitProposal(ctx context.Context, f *proposeFlags, name string, t
 		if err != nil {
 			return nil, err
 		}
-		p, err := service.Propose(ctx, m, text)
-		if err != nil {
-			return nil, explainProposalError(err, name, text)
+		if !f.vote {
+			yes = ""
 		}
-		if f.vote && p.State == "Open" {
-			p, err = service.Vote(ctx, m, p.ID, yes)
-		}
-		return p, err
+		p, err := cmdutil.Propose(ctx, service, m, text, yes)
+		return p, explainProposalError(err, name, text)
 	})
 }
 
@@ -273,6 +264,8 @@ func (a app) voteCmd() *cobra.Command {
 	c.Flags().BoolVar(&f.no, "no", false, "vote against")
 	c.Flags().BoolVar(&f.yes, "yes", false,
 		"take the proposal that a short id fits, without a question")
+	c.Flags().BoolVar(&f.unchecked, "unchecked", false,
+		"vote for an app even if it does not load here, or a node lacks what it needs")
 	c.Flags().StringVar(&f.ballot, "ballot", "", "file with a ballot script")
 	return cmdutil.AllowIDOutput(c)
 }
@@ -306,8 +299,14 @@ func (a app) runVote(ctx context.Context, f *voteFlags, args []string) error {
 		return err
 	}
 	if f.prepare != "" {
-		f.ifConnected(func(service *client.Client) { a.showOverviewBeforeVote(ctx, service, id) })
-		if err := a.confirmYes(ctx, &f.memberFlags, id, text); err != nil {
+		f.ifConnected(func(service *client.Client) {
+			a.showOverviewBeforeVote(ctx, service, id)
+			err = a.checkVoted(ctx, &f.memberFlags, service, id, text)
+		})
+		if err == nil {
+			err = a.confirmYes(ctx, &f.memberFlags, id, text)
+		}
+		if err != nil {
 			return err
 		}
 		return a.prepareBallot(&f.memberFlags, id, text)
@@ -315,6 +314,9 @@ func (a app) runVote(ctx context.Context, f *voteFlags, args []string) error {
 	return a.sendAndReport(ctx, &f.memberFlags, func(service *client.Client,
 		m *client.Member) (*client.Proposal, error) {
 		a.showOverviewBeforeVote(ctx, service, id)
+		if err := a.checkVoted(ctx, &f.memberFlags, service, id, text); err != nil {
+			return nil, err
+		}
 		if err := a.confirmYes(ctx, &f.memberFlags, id, text); err != nil {
 			return nil, err
 		}

@@ -166,3 +166,16 @@ func TestEmptyListIsAList(t *testing.T) {
 	runCLI(t, "gov", "show", "--url", flags[1], "--service-cert", flags[3], "--output", "json").
 		Exits(cmdutil.ExitOK).PrintsOnly("[]\n")
 }
+
+// The same command would make a second proposal.
+func TestAProposalThatMayExistIsNotRetryable(t *testing.T) {
+	for failing, want := range map[string]string{":create": "gov show", ":submit": "gov vote p1"} {
+		flags := startService(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if strings.HasSuffix(r.URL.Path, failing) {
+				w.WriteHeader(http.StatusServiceUnavailable)
+			}
+			fmt.Fprint(w, `{"proposalId":"p1","proposalState":"Open"}`)
+		}))
+		flags.gov(t, "new", "trigger_snapshot", "--vote").Exits(cmdutil.ExitError).PrintsStderr(want)
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"concordat/ledger/base/silence"
 	"concordat/ledger/keys"
 	"concordat/node/client"
+	"concordat/node/nodeapi"
 )
 
 // identityTimeout is how long the question for the previous identity may make no progress. A draft
@@ -60,10 +61,10 @@ func fetchPreviousIdentity(ctx context.Context, service *client.Client) *x509.Ce
 	ctx, timer := silence.WithTimeout(ctx, identityTimeout)
 	defer timer.Stop()
 	var answer struct {
-		Status   tables.ServiceStatus `json:"service_status"`
-		Previous string               `json:"previous_service_identity"`
+		nodeapi.Network
+		Previous string `json:"previous_service_identity"`
 	}
-	if service.GetJSON(ctx, "/node/network", &answer) != nil ||
+	if service.GetJSON(ctx, nodeapi.NetworkPath, &answer) != nil ||
 		answer.Status != tables.ServiceRecovering ||
 		service.GetJSON(ctx, "/node/service/previous_identity", &answer) != nil {
 		return nil

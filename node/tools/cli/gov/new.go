@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"strings"
 	"time"
 
@@ -199,7 +198,7 @@ func (m *actionBuilder) runAction(ctx context.Context, spec *action.Action,
 	case signed:
 		return m.submitProposal(ctx, f, spec.Name, text)
 	}
-	if err := m.checkProposal(ctx, f, spec.Name, text); err != nil {
+	if err := m.checkProposal(ctx, &f.memberFlags, nil, spec.Name, text); err != nil {
 		return err
 	}
 	if m.addTo != "" {
@@ -322,7 +321,7 @@ func (m *actionBuilder) appendToFile(text []byte) error {
 		_, err := m.Out.Write(all.Bytes())
 		return err
 	}
-	if err := os.WriteFile(m.addTo, all.Bytes(), 0o644); err != nil {
+	if err := cmdutil.WriteOutputFile(m.addTo, all.Bytes(), 0o644); err != nil {
 		return err
 	}
 	steps := action.Describe(all.Bytes())

@@ -62,9 +62,8 @@ func (a app) proposeUpgrade(ctx context.Context, f *proposeFlags, s *upgrade.Sta
 		return nil
 	case text == nil:
 		a.printNotes(s.Notes())
-		return a.Print(map[string]bool{"done": true}, func(w io.Writer) {
-			fmt.Fprintln(w, "The upgrade is complete.")
-		})
+		conclusion, done := s.Conclusion()
+		return a.Print(map[string]bool{"done": done}, func(w io.Writer) { fmt.Fprintln(w, conclusion) })
 	}
 	text, err := f.note.WithTitle("%s", s.Title()).AddTo(text)
 	if err != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -95,7 +94,7 @@ func (a app) prepareRequest(f *memberFlags, s client.Signing) error {
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(f.prepare, append(text, '\n'), 0o644); err != nil {
+	if err := cmdutil.WriteOutputFile(f.prepare, append(text, '\n'), 0o644); err != nil {
 		return err
 	}
 	return json.NewEncoder(a.Out).Encode(sign)

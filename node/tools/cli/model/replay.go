@@ -12,7 +12,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -158,14 +157,14 @@ func unprovenFields(answer *protocol.Answer, remote bool) (members []string) {
 
 // writeProofFiles writes the files for `receipt verify`.
 func (f *replayFlags) writeProofFiles(answer *protocol.Answer) error {
-	err := os.WriteFile(f.claims, []byte(answer.Claims), 0o600)
+	err := cmdutil.WriteOutputFile(f.claims, []byte(answer.Claims), 0o600)
 	switch {
 	case err != nil || f.receipt == "":
 		return err
 	case answer.Receipt == nil:
 		return errors.New("the answer has no receipt: get it from /app/receipt?transaction_id=")
 	}
-	return os.WriteFile(f.receipt, answer.Receipt, 0o644)
+	return cmdutil.WriteOutputFile(f.receipt, answer.Receipt, 0o644)
 }
 
 func (r *replayReport) writeText(w io.Writer, name string) {

@@ -13,8 +13,8 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
+	"concordat/node/nodeapi"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/health"
 	"concordat/node/tools/roster"
 )
 
@@ -52,8 +52,8 @@ func fetchNodes(ctx context.Context, c *client.Client) ([]*Node, error) {
 	if err := c.GetJSON(ctx, "/node/network/nodes", &rows); err != nil {
 		return nil, err
 	}
-	var lag struct{ Nodes []Node }
-	if err := c.GetJSON(ctx, "/node/network/lag", &lag); err != nil {
+	var lag nodeapi.Lag
+	if err := c.GetJSON(ctx, nodeapi.LagPath, &lag); err != nil {
 		return nil, err
 	}
 	names := roster.FetchOwners(ctx, c)
@@ -66,8 +66,7 @@ func fetchNodes(ctx context.Context, c *client.Client) ([]*Node, error) {
 				n.Address = orElse(at.Published, at.Bind)
 			}
 		}
-		if i := slices.IndexFunc(lag.Nodes, func(l Node) bool { return l.ID == n.ID }); i >= 0 {
-			l := &lag.Nodes[i]
+		if l := lag.Of(n.ID); l.Status != "" {
 			n.SilentMillis, n.Behind, n.Operator = l.SilentMillis, l.Behind, l.Operator
 			n.Stopped, n.Owner = l.Stopped, names[l.Operator]
 		}
@@ -84,7 +83,7 @@ func orElse(text, otherwise string) string {
 }
 
 // silenceTimeout is how long a node may be silent before it counts as dead.
-const silenceTimeout = health.SilenceTimeout
+const silenceTimeout = nodeapi.SilenceTimeout
 
 func (n *Node) silentFor() time.Duration {
 	if n.SilentMillis == nil {

@@ -237,16 +237,13 @@ func (f *proposerFlags) proposeAndVote(ctx context.Context, a *cmdutil.App, serv
 	if err != nil {
 		return nil, err
 	}
-	p, err := service.Propose(ctx, m, text)
-	if err == nil && p.State == string(tables.Open) {
-		p, err = service.Vote(ctx, m, p.ID, yes)
-	}
+	p, err := cmdutil.Propose(ctx, service, m, text, yes)
 	if err != nil {
 		return nil, err
 	}
 	err = commitwait.Wait(ctx, service, p.TxID, commitwait.Timeout, cmdutil.WaitPrinter(a.Err))
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = cmdutil.NotReady(err)
+		err = cmdutil.NotReady(fmt.Errorf("%w: proposal %s may still commit, so ask `concordat gov show` before you propose it again", err, p.ID))
 	}
 	return p, err
 }

@@ -135,6 +135,9 @@ func writeSummary(w io.Writer, s *health.Summary) {
 	for _, reason := range s.Waiting {
 		rows = append(rows, [2]string{"Waiting:", reason})
 	}
+	for _, condition := range s.Conditions {
+		rows = append(rows, [2]string{"Condition:", condition})
+	}
 	for _, row := range slices.Concat(rows, [][2]string{
 		{"Nodes:", s.Nodes}, {"Power cut:", s.PowerCut},
 		{"Shares:", s.Shares}, {"Former:", s.Former},

@@ -119,7 +119,10 @@ func (p *upgradePlanner) run(c *cobra.Command, args []string) error {
 	}
 	preview, refusal := p.preview(c.Context(), service, s.NextProposal())
 	steps, notes := s.Plan(), append(s.Notes(), preview...)
-	done := !slices.ContainsFunc(steps, func(s upgrade.Step) bool { return !s.Done })
+	conclusion, done := s.Conclusion()
+	if slices.ContainsFunc(steps, func(s upgrade.Step) bool { return !s.Done }) {
+		conclusion, done = "", false
+	}
 	result := map[string]any{"code": s.Code, "done": done, "steps": steps}
 	if ends := s.TrialEnds(); !ends.IsZero() {
 		result["trial_ends"] = ends
@@ -134,8 +137,8 @@ func (p *upgradePlanner) run(c *cobra.Command, args []string) error {
 		for _, note := range notes {
 			fmt.Fprintln(w, note)
 		}
-		if done {
-			fmt.Fprintln(w, "The upgrade is complete.")
+		if conclusion != "" {
+			fmt.Fprintln(w, conclusion)
 		}
 	}))
 }

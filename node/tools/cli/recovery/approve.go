@@ -376,7 +376,7 @@ func (r *approval) finish(ctx context.Context, n *contact) error {
 		return waitingf("it is about to open")
 	}
 	r.withdrawSpareProposal(ctx, n)
-	if r.report.Open = true; !r.trust.covers(n.service, n.endorsements()) {
+	if r.report.Open = true; !r.trust.covers(n.service, n.Endorsements()) {
 		r.report.NewCert = string(n.ServiceCert())
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 
 	"concordat/ledger/base/textfile"
 	"concordat/node/attest/platform"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/founding"
 	"concordat/node/tools/nodeline"
 	"concordat/node/tools/recoveryplan"
@@ -72,5 +73,5 @@ func writeRecoveringFolder() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return dir, os.WriteFile(filepath.Join(dir, founding.NodeConfigFile), text, 0o644)
+	return dir, cmdutil.WriteOutputFile(filepath.Join(dir, founding.NodeConfigFile), text, 0o644)
 }

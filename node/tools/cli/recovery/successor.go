@@ -16,8 +16,10 @@ import (
 	"io"
 	"net"
 
+	"concordat/governance/tables"
 	"concordat/ledger/keys"
 	"concordat/node/client"
+	"concordat/node/nodeapi"
 	"concordat/node/tools/cli/cmdutil"
 )
 
@@ -32,7 +34,7 @@ var (
 // contact is a node of an authenticated service, for one step.
 type contact struct {
 	*client.Client
-	networkView
+	nodeapi.Network
 	service *x509.Certificate
 	// The rest is set only for a successor.
 	info     *client.ServiceInfo
@@ -41,19 +43,6 @@ type contact struct {
 	verifyCode func(*client.Evidence) error
 	codeSource string // in words
 }
-
-// networkView is a part of GET /node/network.
-type networkView struct {
-	Status      string `json:"service_status"`
-	Primary     string `json:"primary_id"`
-	Endorsement string `json:"ca_endorsement"`
-	Announced   struct {
-		Endorsement string `json:"ca_endorsement"`
-	} `json:"announced_authority"`
-}
-
-// endorsements returns those of the service, in an overlap one by each authority.
-func (v *networkView) endorsements() string { return v.Endorsement + v.Announced.Endorsement }
 
 // previousView is the response of GET /node/service/previous_identity.
 type previousView struct {
@@ -117,8 +106,8 @@ func (n *contact) connect(ctx context.Context, address string) (err error) {
 	if err != nil {
 		return err
 	}
-	n.Client, n.networkView = c, networkView{}
-	if err := c.GetJSON(ctx, "/node/network", &n.networkView); err != nil {
+	n.Client, n.Network = c, nodeapi.Network{}
+	if err := c.GetJSON(ctx, nodeapi.NetworkPath, &n.Network); err != nil {
 		c.Close()
 		return explainEvidenceError(err)
 	}
@@ -135,7 +124,7 @@ func (r *approval) authenticate(ctx context.Context, n *contact, address string)
 	case n.Status == statusOpening:
 		return cmdutil.NotReady(fmt.Errorf("%w: the service is new, and was never open", errNothingToApprove))
 	case n.Status == statusOpen:
-		if kept != nil || r.trust.knowsOpen(n.service, n.endorsements()) {
+		if kept != nil || r.trust.knowsOpen(n.service, n.Endorsements()) {
 			return nil
 		}
 		return cmdutil.NotReady(fmt.Errorf("%w: %s shows an open service, which %s does not certify. A recovered service has a new certificate: get it from your follower's folder, or from a member who approved", errNothingToApprove, address, r.flags.Cert))
@@ -176,7 +165,7 @@ func (n *contact) readSuccessor(ctx context.Context) (err error) {
 		node.State != stagePublic:
 		return waitingf("a node reads the public ledger")
 	}
-	n.Status = n.info.Status
+	n.Status = tables.ServiceStatus(n.info.Status)
 	return n.GetJSON(ctx, "/node/service/previous_identity", &n.previous)
 }
 

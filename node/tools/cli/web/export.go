@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/explorer"
 	"concordat/node/tools/webui"
 )
@@ -75,7 +76,7 @@ func exportLedger(to string, ledgers []string) error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(to, "ledger.json"), text, 0o644)
+	return cmdutil.WriteOutputFile(filepath.Join(to, "ledger.json"), text, 0o644)
 }
 
 func copyFile(to, from string) (int64, error) {

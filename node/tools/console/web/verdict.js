@@ -183,10 +183,10 @@ export function Advice({ of: v }) {
           "Unless automatic node replacement lets it in, propose it: `concordat node replace --submit`.",
         ]
       : states[v.state].advice;
-  const { remedy, waiting = [], repairs = [], tasks = [] } = v.summary ?? {};
+  const { remedy, waiting = [], conditions = [], repairs = [], tasks = [] } = v.summary ?? {};
   const advice = remedy
     ? [remedy, ...waiting]
-    : [...waiting, ...tasks, ...(general ?? []), ...repairs];
+    : [...waiting, ...conditions, ...tasks, ...(general ?? []), ...repairs];
   return (
     advice.length > 0 &&
     html`<${Card} title="What to do">

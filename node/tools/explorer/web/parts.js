@@ -21,7 +21,7 @@ export const When = ({ at }) =>
   at ? html`<${Time} at=${at} />` : html`<span class="soft nowrap">no signed time</span>`;
 
 export const aboutTime =
-  "Times are those in the signature that covers a transaction, by the primary's clock. " +
+  "Times are those in the signature that covers a transaction, by the hosts' clocks. " +
   "The ledger proves the order, not that the clock was right.";
 
 /** Title and reason of a proposal, set apart from what it does. @param {{of: any}} p */

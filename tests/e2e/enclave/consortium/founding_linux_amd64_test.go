@@ -58,7 +58,7 @@ func checkRehearsal(t *testing.T, e *sandbox.Enclave) {
 	run("## Verify a receipt")
 	_, banking, _ := strings.Cut(rehearsal.Text, steps[1].Script+"```\n")
 	orgs.RunPage(t, list, manual.Page{Text: banking})
-	list[0].Run("concordat upgrade plan").Exits(0).Prints("The upgrade is complete.")
+	list[0].Run("concordat upgrade plan").Exits(0).Prints("No upgrade is under way.")
 	list[0].Run("concordat gov upgrade").Exits(2).PrintsStderr("another program")
 	list[0].Run("concordat gov upgrade concordat-enclave").Exits(2).PrintsStderr("build.json")
 	for _, o := range list {

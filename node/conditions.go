@@ -1,0 +1,32 @@
+package node
+
+import (
+	"concordat/ledger"
+	"concordat/node/conditions"
+	"concordat/node/http/frontend"
+	"concordat/node/nodeapi"
+)
+
+// wireConditions gives the list of conditions its sources.
+func (n *Node) wireConditions() {
+	n.conditions.Sources = []conditions.Source{
+		n.consensusConditions, n.disks.Conditions, n.cluster.CallerConditions,
+		n.endpoints.AppConditions, n.endpoints.TokenKeys.Conditions,
+	}
+	n.conditions.View = func() ledger.View {
+		if r := n.currentReplica(); r != nil {
+			return r.View()
+		}
+		return 0
+	}
+}
+
+// consensusConditions has the reasons for which a node serves no user at all.
+func (n *Node) consensusConditions() []nodeapi.Condition {
+	if !n.isAppOpen() {
+		return conditions.If(true, frontend.CodeFrontendNotOpen, "does not serve users yet",
+			"wait until members have opened the service, and the node has caught up")
+	}
+	return conditions.If(!n.cluster.HasWorkingPrimary(), frontend.CodePrimaryNotFound,
+		"knows no primary with a working quorum", "check the other nodes, and the links to them")
+}

@@ -1,0 +1,34 @@
+package cmdutil
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"concordat/governance/tables"
+	"concordat/node/client"
+	"concordat/node/run"
+)
+
+// outcome.go keeps commands from inviting a retry that could do their work twice.
+
+// NotRetryable marks the error of a command that has taken effect, or may have.
+func NotRetryable(err error) error { return &run.ExitError{Code: ExitError, Err: err} }
+
+// Propose submits a proposal, and then a ballot unless that is "". The same command would make a
+// second proposal, so a failure is retryable only if there is no first one.
+func Propose(ctx context.Context, service *client.Client, m *client.Member, text []byte,
+	ballot string) (*client.Proposal, error) {
+	p, err := service.Propose(ctx, m, text)
+	if errors.Is(err, client.ErrUnknown) {
+		err = fmt.Errorf("%w. Before you propose it again, look for it with `concordat gov show`", err)
+	}
+	if err != nil || ballot == "" || p.State != string(tables.Open) {
+		return p, err
+	}
+	voted, err := service.Vote(ctx, m, p.ID, ballot)
+	if err != nil {
+		return nil, NotRetryable(fmt.Errorf("the proposal is submitted, and only your vote is left to repeat, with `concordat gov vote %s`: %w", p.ID, err))
+	}
+	return voted, nil
+}
