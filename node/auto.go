@@ -172,7 +172,10 @@ func (a *autoStarter) HasPrimary() bool {
 }
 
 // IsStuck implements boot.Node.
-func (a *autoStarter) IsStuck() bool { return a.cluster.IsStuck() }
+func (a *autoStarter) IsStuck() bool {
+	return a.cluster.IsStuck() ||
+		a.work.ledgerProbe.Age() > a.opts.Config.Consensus.ElectionTimeout.Duration
+}
 
 // HasLeft implements boot.Node.
 func (a *autoStarter) HasLeft() bool { return a.cluster.HasLeft() }

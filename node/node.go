@@ -164,6 +164,7 @@ func Start(o Options) (*Node, error) {
 }
 
 func (n *Node) start() error {
+	n.startFolderProbes()
 	begin, then := (&genesisStarter{n}).createService, func() error { return nil }
 	switch n.opts.Config.Command.Type {
 	case "Join":
@@ -294,7 +295,6 @@ func (n *Node) startReplica(origin consensus.Origin, files *chunk.Writer,
 	}
 	n.secretSealer.Wake() // a service that this node made has its first secret now
 	n.goBackground(n.disks.Run)
-	n.startFolderProbes()
 	n.goBackground(n.cluster.Run)
 	n.goBackground(n.keyring.Run)
 	n.goBackground(func(ctx context.Context) {

@@ -20,7 +20,8 @@ type Primary struct {
 	QuorumFor time.Duration
 	// KnowsOrigin: its own code began the recovery, and the previous service accepted that code.
 	KnowsOrigin bool
-	// Leads: it is the primary, and a majority of the nodes answer it.
+	// Leads: it is the primary, and has a working quorum of the nodes that have seats now. An
+	// approval is given only once, so none is asked for that could not be committed.
 	Leads bool
 	// Unseals: its machine has opened the newest secret of the previous service.
 	Unseals bool

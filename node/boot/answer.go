@@ -82,6 +82,9 @@ type Answer struct {
 	Recoveries  uint64 `json:"recovery_count"`
 	// HasPrimary: it knows a primary with a working quorum.
 	HasPrimary bool `json:"has_primary"`
+	// Stuck: the folder of its ledger hangs, or it is among the causes why its primary lacks a
+	// working quorum. It would be of no use to a successor.
+	Stuck bool `json:"stuck,omitempty"`
 	// Retired: it has left the group of that service, and so knows nothing of its present.
 	Retired bool `json:"retired,omitempty"`
 	// HasQuorum: its successor has a quorum of seats.

@@ -29,7 +29,7 @@ type Node interface {
 	// BeginTx returns a transaction on its state, nil until it takes part in consensus.
 	BeginTx() *kv.Tx
 	HasPrimary() bool
-	// IsStuck returns Self.Stuck.
+	// IsStuck returns Answer.Stuck.
 	IsStuck() bool
 	// HasLeft reports whether it is retired, and its service needs its vote no more.
 	HasLeft() bool
@@ -117,7 +117,7 @@ func (b *Boot) update(change func(*Self)) {
 // Answer returns what the node says about itself now.
 func (b *Boot) Answer() Answer {
 	base := b.base.Load().Answer
-	base.Time = b.cfg.Now().Unix()
+	base.Time, base.Stuck = b.cfg.Now().Unix(), b.cfg.Node.IsStuck()
 	tx := b.cfg.Node.BeginTx()
 	if tx == nil {
 		// Such a node starts again and again, and would mostly say that it reads or waits.
@@ -131,7 +131,7 @@ func (b *Boot) Answer() Answer {
 	defer tx.Release()
 	a := Answer{
 		Node: base.Node, WaitingFor: base.WaitingFor, Time: base.Time, Hears: base.Hears,
-		HasPrimary: b.cfg.Node.HasPrimary(), Retired: b.cfg.Node.HasLeft(),
+		HasPrimary: b.cfg.Node.HasPrimary(), Stuck: base.Stuck, Retired: b.cfg.Node.HasLeft(),
 	}
 	if readService(tx, &a) != nil {
 		return base
@@ -204,7 +204,7 @@ func (b *Boot) observe(ctx context.Context) *View {
 	v := &View{Self: *b.base.Load(), ElectionTimeout: b.cfg.ElectionTimeout}
 	self := &v.Self
 	self.Answer, self.Trusted = b.Answer(), b.cfg.Node.IsTrusted()
-	self.Fetched, self.Stuck = b.cfg.Node.Fetched(), b.cfg.Node.IsStuck()
+	self.Fetched = b.cfg.Node.Fetched()
 	if self.ServiceCert != "" {
 		b.cfg.Node.KeepCertificate(self.ServiceCert)
 	}
@@ -231,7 +231,7 @@ func (b *Boot) observe(ctx context.Context) *View {
 		// A retired node may run an earlier release, or have been cut off before it learnt of that.
 		r.Retired = r.Retired || slices.Contains(b.retired, r.Node)
 		if r.Node != self.Node {
-			v.Seen = append(v.Seen, b.verified(r, self))
+			v.Add(b.verified(r, self))
 		}
 	}
 	return v

@@ -39,9 +39,6 @@ type Self struct {
 	Trusted bool
 	// Fetched counts the pieces of the ledger and of snapshots that it got from that service.
 	Fetched int
-	// Stuck: its primary lacks a working quorum, and this node is among the causes. It would be of
-	// no use to a successor.
-	Stuck bool
 	// Removed: it saw that members removed it.
 	Removed bool
 	// HasRule: followers may approve a successor of its service.
@@ -131,6 +128,13 @@ func (t *Timers) Advance(now time.Time, v *View) {
 	v.Elapsed = Elapsed{
 		now.Sub(t.boot), now.Sub(t.noQuorum), now.Sub(t.primary), now.Sub(t.busy),
 		now.Sub(t.progress),
+	}
+}
+
+// Add adds the answer of another node. One that is stuck counts as switched off.
+func (v *View) Add(s Seen) {
+	if !s.Stuck {
+		v.Seen = append(v.Seen, s)
 	}
 }
 

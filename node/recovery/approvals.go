@@ -166,9 +166,11 @@ func (o *approvalOpener) logFailure(err error) {
 
 // describePrimary returns what this node knows, as if it were the primary.
 func (r *Recovery) describePrimary() approval.Primary {
+	replica := r.Ledger()
 	p := approval.Primary{
-		Committed: r.Ledger().Committed().Seqno, KnowsOrigin: r.origin.Load() == originAccepted,
-		Leads: r.Ledger().CanReplicate(), Unseals: r.approvals.unseals.Load(),
+		Committed: replica.Committed().Seqno, KnowsOrigin: r.origin.Load() == originAccepted,
+		Leads:   replica.CanReplicate() && !replica.Health().LacksQuorum && !replica.Group().Joint(),
+		Unseals: r.approvals.unseals.Load(),
 	}
 	if since := r.approvals.quorumSince.Load(); since != nil {
 		p.QuorumFor = time.Since(*since)

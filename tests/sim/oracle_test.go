@@ -30,10 +30,7 @@ var circumstances = map[string]circumstance{
 
 func holdBack(d time.Duration) circumstance {
 	return func(w *world, sound []*node) {
-		late := sound[:len(w.nodes)/2]
-		w.blockLinks(d, func(from, to *node) bool {
-			return slices.Contains(late, from) || slices.Contains(late, to)
-		})
+		w.cutOff(d, sound[:len(w.nodes)/2]...)
 		w.runFor(d, func() {})
 	}
 }
@@ -45,25 +42,16 @@ func longestPause(t *testing.T, seed uint64, before circumstance,
 	const length = 9 * stallTimeout
 	seedRaftJitter(t, seed)
 	r := runQuiet(seed, 2*len(faults)+1, nil, func(w *world) {
-		primary := w.currentLeader()
-		nodes := slices.DeleteFunc(slices.Clone(w.nodes),
-			func(n *node) bool { return n == primary })
-		nodes = slices.Insert(nodes, 0, primary)
+		nodes := w.primaryFirst()
 		before(w, nodes[len(faults):])
 		for i, a := range faults {
 			if n := nodes[i]; a == switchedOff {
-				w.blockLinks(length, func(from, to *node) bool { return from == n || to == n })
+				w.cutOff(length, n)
 			} else {
 				w.sicken(n, a, length)
 			}
 		}
-		committed, at := w.reference.lastID(), w.now
-		w.runFor(length-tick, func() {
-			if last := w.reference.lastID(); last != committed {
-				committed, at = last, w.now
-			}
-			longest = max(longest, w.now-at)
-		})
+		longest = w.measurePause(length, func() bool { return true })
 	})
 	if r.Err != nil {
 		t.Errorf("seed %d: %v", seed, r.Err)
@@ -100,6 +88,73 @@ func TestASickMinorityIsNoWorseThanOneThatIsOff(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A node that restarts has no vote until the others commit its seat. If a sick node keeps them from
+// that, only a recovery helps, and that begins once the sound nodes know of no working primary.
+// tests/sim/recoveries/auto goes on from there.
+func TestASickNodeBesideRestartsKeepsNoServiceAlive(t *testing.T) {
+	skipIfOneSeed(t)
+	for _, size := range []int{3, 5} {
+		for _, a := range harmful {
+			for _, at := range []victims{atPrimary, atBackup} {
+				if d := longestUnnoticedPause(t, size, a, at); d > maxCommitPause {
+					t.Errorf("%v at node %d of %d: a primary counts as working %v after its commit",
+						a, at, size, d)
+				}
+			}
+		}
+	}
+}
+
+// longestUnnoticedPause returns how long after a commit a sound node calls a primary working.
+func longestUnnoticedPause(t *testing.T, size int, a *ailment,
+	at victims) (longest time.Duration) {
+	const length = 12 * stallTimeout
+	seedRaftJitter(t, *first)
+	r := runQuiet(*first, size, nil, func(w *world) {
+		nodes := w.primaryFirst()
+		running, restarted := nodes[:size/2+1], nodes[size/2+1:]
+		w.cutOff(length, restarted...)
+		w.sicken(running[at], a, length)
+		seesLife := func(n *node) bool {
+			return !n.has(a) && n.core.Role().Leader != 0 && !n.core.Health().LacksQuorum
+		}
+		longest = w.measurePause(length, func() bool {
+			return slices.ContainsFunc(running, seesLife)
+		})
+	})
+	if r.Err != nil {
+		t.Error(r.Err)
+	}
+	watchdog.Progress()
+	return longest
+}
+
+func (w *world) primaryFirst() []*node {
+	primary := w.currentLeader()
+	backups := slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return n == primary })
+	return slices.Insert(backups, 0, primary)
+}
+
+func (w *world) cutOff(d time.Duration, nodes ...*node) {
+	w.blockLinks(d, func(from, to *node) bool {
+		return slices.Contains(nodes, from) || slices.Contains(nodes, to)
+	})
+}
+
+// measurePause returns the greatest age of the last commit, among the moments that count.
+func (w *world) measurePause(d time.Duration, counts func() bool) (longest time.Duration) {
+	committed, at := w.reference.lastID(), w.now
+	w.runFor(d-tick, func() {
+		if last := w.reference.lastID(); last != committed {
+			committed, at = last, w.now
+		}
+		if w.now-at > longest && counts() {
+			longest = w.now - at
+		}
+	})
+	return longest
 }
 
 func (a *ailment) String() string { return a.name }

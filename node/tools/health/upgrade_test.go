@@ -36,8 +36,8 @@ func TestWhatAnUpgradeLeavesBehindIsNoticed(t *testing.T) {
 	const day = 24 * time.Hour
 	trial := Upgrade{Upgrade: nodeapi.Upgrade{Voted: &tables.CodeUpgrade{}, TrialEnds: trialEnds}}
 	lacking := Upgrade{Upgrade: nodeapi.Upgrade{Nodes: []nodeapi.SeatProgram{
-{ID: "ab", Version: "0.3.0", Lacks: []string{"provable"}},
-}}}
+		{ID: "ab", Version: "0.3.0", Lacks: []string{"provable"}},
+	}}}
 	for _, c := range []struct {
 		Facts
 		left time.Duration

@@ -15,7 +15,8 @@
 // The model judges the design's invariants by what happened, not by what the product noted. After
 // the faults the service must open with all seats, or wait for a reason that the design names. In
 // a fifth of the seeds one fault lasts instead, such as a wrong clock or a node that cannot be
-// joined. Then the other nodes must serve within a minute.
+// joined. Then the other nodes must serve within a minute. A disk that freezes at any step of a
+// restart or a recovery costs at most three election timeouts more than a machine that is off.
 //
 //	go test ./tests/sim/recoveries/auto -run TestSeeds -seeds 100000
 //	go test ./tests/sim/recoveries/auto -run TestSeeds -seed 17 -v

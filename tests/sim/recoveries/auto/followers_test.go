@@ -131,7 +131,7 @@ func (w *world) examine(f *follower, p *node) *witness.Findings {
 // findRunning returns the nodes that show a member an open service with a primary.
 func (w *world) findRunning(f *follower) (list []witness.Running) {
 	for _, n := range w.running {
-		if f.side.reaches(n.side) && w.hasPrimary(n) && n.log.isOpen() {
+		if f.side.reaches(n.side) && w.hasWorkingPrimary(n) && n.log.isOpen() {
 			list = append(list, witness.Running{Service: n.service.key, Address: n.id})
 		}
 	}

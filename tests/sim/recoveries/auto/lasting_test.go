@@ -24,6 +24,8 @@ const (
 	forgesLedger  lastingFault = "claims a later ledger"
 	forgesQuorum  lastingFault = "claims a successor with a quorum"
 	forgesPrimary lastingFault = "claims that the service still runs"
+	// frozenDisk begins at any step, so only the oracle has it.
+	frozenDisk lastingFault = "answers, but stores nothing"
 )
 
 var lastingFaults = []lastingFault{
@@ -70,7 +72,7 @@ func (m *machine) forgedAnswer(ledger boot.Position) (a boot.Answer, answers boo
 
 // canServe reports whether a machine is expected back in the service.
 func (m *machine) canServe() bool {
-	return m.startAt != never && m.hasChannels() && m.clockError() == 0
+	return m.startAt != never && m.hasChannels() && m.clockError() == 0 && m.fault != frozenDisk
 }
 
 // runLastingFaults cuts the power under load a few times, each time with one other fault.

@@ -37,6 +37,7 @@ var mutations = []mutant.Bug{
 	{"a node ignores clocks", absentFile, "return s.Time != 0 &&", "return false &&"},
 	{"a node waits for a better seat without a limit", decideFile, "case v.canGatherQuorum() &&", "case len(ahead) == 0 && v.canGatherQuorum() &&"},
 	{"an unproven word is a veto", "node/boot/view.go", "s.Verified && fits(s)", "fits(s)"},
+	{"a stuck node has its turn", "node/boot/view.go", "if !s.Stuck {", "if true {"},
 	{"a node passes over no successor", absentFile, "|| v.isPassedOver(s)", ""},
 	{"one approval holds a successor in place", giveWayFile, "!own.Irreplaceable", "own.Approvals == 0"},
 	{"a successor wastes approvals that no other can do without", giveWayFile, "&& !own.Irreplaceable", ""},
@@ -47,5 +48,6 @@ var mutations = []mutant.Bug{
 
 // TestMutations proves that the model finds these bugs.
 func TestMutations(t *testing.T) {
-	mutant.Gate(t, mutations, "-test.run", "TestCounterexamples|TestSeeds", "-test.failfast", "-seeds", "1500")
+	mutant.Gate(t, mutations, "-test.run", "TestCounterexamples|TestSeeds|TestAStuckMachine",
+		"-test.failfast", "-seeds", "1500")
 }

@@ -21,6 +21,7 @@ type machine struct {
 	// unlisted: it runs code that members did not list, which ignores the protocol.
 	unlisted bool
 	fault    lastingFault
+	frozenAt time.Duration
 
 	// The product sees neither of these.
 	forgot []*entry // the disks that it had before
@@ -70,13 +71,14 @@ var phases = map[tables.ServiceStatus]boot.Phase{
 
 func (w *world) answer(n *node) boot.Answer {
 	n.self.Time = epoch.Add(w.now + n.clockError()).Unix()
+	n.self.Stuck = n.fault == frozenDisk && w.now-n.frozenAt > electionTimeout
 	if n.log == nil {
 		return n.self.Answer
 	}
 	a := boot.Answer{
 		Node: n.id, Phase: phases[n.log.status], Service: n.service.key,
-		Recoveries: n.service.recoveries, HasPrimary: w.hasPrimary(n),
-		Time: n.self.Time, Hears: n.self.Hears,
+		Recoveries: n.service.recoveries, HasPrimary: w.hasWorkingPrimary(n),
+		Time: n.self.Time, Hears: n.self.Hears, Stuck: n.self.Stuck,
 	}
 	if !n.log.isOpen() {
 		a.Position, a.HasQuorum = n.service.previous.position(), n.log.count.HasQuorum()
@@ -94,14 +96,14 @@ func (w *world) observe(n *node) *boot.View {
 	}
 	for _, other := range w.running {
 		if other.address != n.address && n.polls(other) && other.answer.Node != "" {
-			v.Seen = append(v.Seen, boot.Seen{
+			v.Add(boot.Seen{
 				Address: other.address, Answer: other.answer, Verified: n.verifies(other),
 			})
 		}
 	}
 	for _, m := range w.machines {
 		if a, answers := m.forgedAnswer(n.self.Ledger); answers {
-			v.Seen = append(v.Seen, boot.Seen{Address: m.address, Answer: a})
+			v.Add(boot.Seen{Address: m.address, Answer: a})
 		}
 	}
 	w.seen, n.self.Hears = v.Seen, v.Heard()
@@ -121,7 +123,9 @@ func (n *node) verifies(other *node) bool {
 
 func (w *world) stepBoot(n *node) {
 	if n.self.Phase == boot.Reading {
-		n.readDisk()
+		if n.fault != frozenDisk {
+			n.readDisk()
+		}
 		return
 	}
 	d := boot.Decide(w.observe(n))
@@ -161,6 +165,10 @@ func (w *world) newService(previous *entry) *service {
 }
 
 func (w *world) beginSuccessor(n *node) {
+	if n.fault == frozenDisk {
+		n.self.Phase, n.self.Seats = boot.Successor, nil // it never gets further
+		return
+	}
 	end := n.disk.opened()
 	s, first := w.newService(end), w.newEntry(end, end.id.View+2)
 	s.recoveries, s.first, s.unlisted = end.service.recoveries+1, first, n.unlisted
@@ -171,7 +179,7 @@ func (w *world) beginSuccessor(n *node) {
 		must(end.seats.Begin(tx, n.id, rowAt(n.address)))
 		first.trust(tx, n.id, n.address)
 	})
-	n.service, n.view, n.leads, n.heardAt = s, first.id.View, true, w.now
+	n.service, n.view, n.leads, n.heardAt, n.workedAt = s, first.id.View, true, w.now, w.now
 	n.write(first)
 	n.committed = first
 	w.stepf("%s begins %s after %s", n.id, s.key, end)
@@ -215,7 +223,7 @@ func (w *world) admit(p *node) {
 	}
 	for _, n := range w.running {
 		if n.service != p.service || n.log != nil || p.log.group[n.id] != "" || !p.reaches(n) ||
-			w.isDelayed() || !w.seat(p, n.id, n.address) {
+			n.fault == frozenDisk || w.isDelayed() || !w.seat(p, n.id, n.address) {
 			continue
 		}
 		if !p.log.isOpen() {

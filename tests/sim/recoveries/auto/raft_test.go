@@ -15,6 +15,7 @@ type replica struct {
 	leads          bool
 	// heardAt is when it last heard its primary or, as the primary, a majority.
 	heardAt    time.Duration
+	workedAt   time.Duration // when its primary last had a majority that can store entries
 	noQuorumAt time.Duration // when it last saw no quorum of seats
 }
 
@@ -27,6 +28,11 @@ func (n *node) reaches(other *node) bool {
 
 func (w *world) hasPrimary(n *node) bool {
 	return n.log != nil && (n.unlisted || w.now-n.heardAt < electionTimeout)
+}
+
+// hasWorkingPrimary is what boots and followers ask. tests/sim holds the real consensus to it.
+func (w *world) hasWorkingPrimary(n *node) bool {
+	return w.hasPrimary(n) && (n.unlisted || n.heardAt-n.workedAt < 2*electionTimeout)
 }
 
 // isMajority reports whether the nodes that a node reaches and that fit decide for its group. The
@@ -54,6 +60,8 @@ func (w *world) isStuckInChange(n *node) bool {
 func (w *world) stepRaft(n *node) {
 	switch {
 	case n.log == nil:
+	case n.fault == frozenDisk:
+		w.stepFrozen(n)
 	case !w.hasPrimary(n):
 		if n.leads = false; w.oneIn(4) {
 			w.campaign(n)
@@ -70,10 +78,21 @@ func (w *world) stepRaft(n *node) {
 	}
 }
 
+// stepFrozen lets a primary send heartbeats for as long as the others could not elect one of them.
+func (w *world) stepFrozen(n *node) {
+	canVote := func(voter *node) bool { return voter.fault != frozenDisk }
+	if n.heardAt-n.workedAt >= electionTimeout && w.isMajority(n, canVote) {
+		n.leads = false
+	}
+	if n.leads = n.leads && w.hasPrimary(n); n.leads {
+		w.replicate(n)
+	}
+}
+
 func (w *world) campaign(n *node) {
 	votes := func(voter *node) bool {
 		return (voter.log != nil || voter.self.Trusted) && !w.hasPrimary(voter) &&
-			!voter.log.position().After(n.log.position())
+			voter.fault != frozenDisk && !voter.log.position().After(n.log.position())
 	}
 	if !w.isMajority(n, votes) {
 		return
@@ -88,7 +107,7 @@ func (w *world) campaign(n *node) {
 	for _, peer := range peers {
 		peer.view, peer.leads = view, false
 	}
-	n.leads, n.heardAt, n.noQuorumAt = true, w.now, w.now
+	n.leads, n.heardAt, n.workedAt, n.noQuorumAt = true, w.now, w.now, w.now
 	n.write(w.newEntry(n.log, view))
 	w.stepf("%s is elected, and writes %s", n.id, n.log)
 }
@@ -102,7 +121,8 @@ func (w *world) replicate(p *node) {
 			return
 		default:
 			n.view, n.leads, n.heardAt, n.self.Trusted = p.view, false, w.now, true
-			if !w.isDelayed() && (n.log != nil || !w.isDelayed()) {
+			n.workedAt = p.workedAt
+			if n.fault != frozenDisk && !w.isDelayed() && (n.log != nil || !w.isDelayed()) {
 				n.write(p.log)
 				n.committed = p.committed
 			}
@@ -110,6 +130,10 @@ func (w *world) replicate(p *node) {
 	}
 	if w.leadsMajority(p) {
 		p.heardAt = w.now
+	}
+	canStore := func(n *node) bool { return n.view == p.view && n.fault != frozenDisk }
+	if canStore(p) && w.isMajority(p, canStore) {
+		p.workedAt = w.now
 	}
 	for e := p.log; e != p.committed && e.id.View == p.view; e = e.before {
 		if w.isMajority(p, func(n *node) bool { return n.log.has(e) }) {
@@ -128,9 +152,11 @@ func (w *world) leadsMajority(p *node) bool {
 }
 
 func (w *world) primaryFacts(p *node) approval.Primary {
+	commits := w.leadsMajority(p) && w.hasWorkingPrimary(p) &&
+		p.committed.id.Seqno > p.log.changedAt
 	return approval.Primary{
 		Committed: p.committed.id.Seqno, QuorumFor: w.now - p.noQuorumAt, KnowsOrigin: true,
-		Leads: p.unlisted || w.leadsMajority(p), Unseals: true,
+		Leads: p.unlisted || commits, Unseals: true,
 	}
 }
 

@@ -169,8 +169,8 @@ func (w *world) isServed() bool {
 		if !m.canServe() {
 			continue
 		}
-		if n == nil || !w.hasPrimary(n) || !n.committed.isOpen() || s != nil && n.service != s ||
-			n.committed.group[n.id] == "" {
+		if n == nil || !w.hasWorkingPrimary(n) || !n.committed.isOpen() ||
+			s != nil && n.service != s || n.committed.group[n.id] == "" {
 			return false
 		}
 		s = n.service
