@@ -56,7 +56,8 @@ func (n operatorView) Storage() scrub.Report {
 
 // ObserveBackup implements operator.Node.
 func (n operatorView) ObserveBackup(ctx context.Context, last, snapshot ledger.Seqno) error {
-	n.backup.ObserveEnd(min(last, n.state.Head().Seqno)) // the primary may have told of a later commit
+	// The primary may have told of a later commit.
+	n.backup.ObserveEnd(min(last, n.state.Head().Seqno))
 	return n.backup.Observe(ctx, snapshot, false)
 }
 

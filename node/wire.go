@@ -66,7 +66,9 @@ func (n *Node) wireEndpoints() (err error) {
 	}
 	n.server = server.NewServer(server.Config{
 		Handler: n.endpoints.Handle, RefuseBody: n.endpoints.RefuseBody, Log: o.Log,
-		OnFull: func() { n.conditions.Refused(conditions.Route{}, frontend.CodeSessionCapExhausted) },
+		OnFull: func() {
+			n.conditions.Refused(conditions.Route{}, frontend.CodeSessionCapExhausted)
+		},
 	})
 	n.wireConditions()
 	return nil

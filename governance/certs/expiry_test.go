@@ -70,7 +70,7 @@ func TestSentences(t *testing.T) {
 		{Certificate{Node, "ab12", "", true, w, 0}, w.NotAfter.Add(-20 * day),
 			"the certificate of node ab12 expires in 20 days (2026-03-31T23:59:59Z): members should propose set_node_certificate_validity for it, or set_all_nodes_certificate_validity"},
 		{Certificate{Node, "ab12", "", true, w, 0}, begin.Add(-2 * day),
-			"the certificate of node ab12 becomes valid in 2 days only (2026-01-01T00:00:00Z), and until then clients refuse it: members should propose set_node_certificate_validity for it, or set_all_nodes_certificate_validity with an earlier valid_from"},
+			"the certificate of node ab12 becomes valid in 2 days only (2026-01-01T00:00:00Z), and until then clients refuse it: if a clock was ahead when the nodes started, restart them; otherwise members should propose set_node_certificate_validity for it, or set_all_nodes_certificate_validity with an earlier valid_from"},
 		{Certificate{SelfSigned, "ab12", "", true, w, 0}, w.NotAfter.Add(-90 * time.Second),
 			"the self-signed certificate of node ab12 expires in 90 seconds (2026-03-31T23:59:59Z): members should propose set_node_certificate_validity for it, or set_all_nodes_certificate_validity"},
 		{Certificate{SelfSigned, "ab12", "", false, w, 0}, w.NotAfter.Add(2 * time.Minute),

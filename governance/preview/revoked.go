@@ -24,7 +24,9 @@ type right struct{ name, certPEM string }
 
 // listRights returns all that a certificate can get beside a membership.
 func listRights(tx *kv.Tx) (list []right) {
-	add := func(kind, name, certPEM string) { list = append(list, right{kind + " " + name, certPEM}) }
+	add := func(kind, name, certPEM string) {
+		list = append(list, right{kind + " " + name, certPEM})
+	}
 	for _, id := range tables.UserCerts.Keys(tx) {
 		text, _ := tables.UserCerts.PEM(tx, id)
 		add("the account of user", action.NameWithID("", id), text)
@@ -109,8 +111,8 @@ func (r *dryRun) reportLostRights(f *organisation.Former) {
 	})
 }
 
-// checkKeptRights warns of the rights that the ledger ties to a leaver: by an earlier certificate of
-// the same account, by its follower's key, or by the name in a certificate.
+// checkKeptRights warns of the rights that the ledger ties to a leaver: by an earlier certificate
+// of the same account, by its follower's key, or by the name in a certificate.
 func (r *dryRun) checkKeptRights(f *organisation.Former, kept []right) {
 	follower, _, _ := tables.FollowerKeys.Get(r.Tx, f.MemberID)
 	digests := organisation.KeyDigests(follower.Cert)

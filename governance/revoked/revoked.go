@@ -4,6 +4,7 @@ package revoked
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"sync/atomic"
 
@@ -69,18 +70,24 @@ func isOfMember(tx *kv.Tx, digests []string) (found bool) {
 }
 
 // isAllowedAgain reports whether members have overridden a revocation, and a certificate is a
-// user's or an operator's. An overlap from before the override stays ended.
+// user's or an operator's. An account or an overlap from before the last override stays ended.
 func isAllowedAgain(tx *kv.Tx, f *organisation.Former, certID string) bool {
 	if f.AllowedBy == "" {
 		return false
 	}
-	if tables.UserCerts.Has(tx, certID) || tables.NamesOperator(tx, certID) {
-		return true
-	}
+	allowedAt := writtenAt(tx, tables.FormerMembersTable, f.MemberID)
 	_, overlaps := tables.FindOverlap(tx, certID)
-	renewedAt, _ := tx.Map(tables.UsersOverlaps).Version([]byte(tables.AccountOf(tx, certID)))
-	allowedAt, _ := tx.Map(tables.FormerMembersTable).Version([]byte(f.MemberID))
-	return overlaps && renewedAt > allowedAt
+	return tables.NamesOperator(tx, certID) ||
+		tables.UserCerts.Has(tx, certID) && writtenAt(tx, tables.UsersCerts, certID) >= allowedAt ||
+		overlaps && writtenAt(tx, tables.UsersOverlaps, tables.AccountOf(tx, certID)) > allowedAt
+}
+
+// writtenAt returns the seqno of a row that exists. One that tx itself has added is the newest.
+func writtenAt(tx *kv.Tx, table, key string) ledger.Seqno {
+	if seqno, ok := tx.Map(table).Version([]byte(key)); ok {
+		return seqno
+	}
+	return math.MaxUint64
 }
 
 // Cache keeps the list until the former members change. The zero value is ready, and any goroutine

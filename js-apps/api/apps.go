@@ -322,7 +322,7 @@ func (it *interpreter) logTopLevel(name string, thrown runtime.Value, o Options)
 		what = it.call.detailsForLog(d)
 	}
 	// A module that has asked the service may only lack an answer, but none gives it a global.
-	if !it.impure || strings.HasPrefix(d.Reason, "ReferenceError") {
+	if !it.askedService || strings.HasPrefix(d.Reason, "ReferenceError") {
 		it.code.faults.Store(name, d.Reason)
 	}
 	it.call.writeLog(slog.LevelWarn, "js",

@@ -65,6 +65,15 @@ func argCountMessage(n, lo, hi int) string {
 // loading is loaded again for each request.
 func markImpure(f runtime.HostFunc) runtime.HostFunc {
 	return func(i *runtime.Isolate, this runtime.Value, args []runtime.Value) runtime.Value {
+		it := owningInterpreter(i)
+		it.impure, it.askedService = true, true
+		return f(i, this, args)
+	}
+}
+
+// markUncacheable is markImpure for a function that works the same outside a service.
+func markUncacheable(f runtime.HostFunc) runtime.HostFunc {
+	return func(i *runtime.Isolate, this runtime.Value, args []runtime.Value) runtime.Value {
 		owningInterpreter(i).impure = true
 		return f(i, this, args)
 	}
@@ -167,7 +176,7 @@ func (it *interpreter) installRequestGlobals(c *callState) bool {
 	return ok && i.Set(it.ccf, nameRPC, i.Copy(i.Retained(rpcTemplateIndex)))
 }
 
-var randomFunction = runtime.Register(markImpure(mathRandom))
+var randomFunction = runtime.Register(markUncacheable(mathRandom))
 
 // installEntropy replaces Math.random.
 func installEntropy(i *runtime.Isolate, global runtime.Value) bool {
@@ -225,7 +234,7 @@ const maxLoggedBytes = 1 << 20
 // values as ToString makes them. The first line above the limit is replaced by one that says so,
 // and no further line is printed.
 func consoleMethod(level slog.Level) runtime.HostFunc {
-	return markImpure(func(i *runtime.Isolate, _ runtime.Value,
+	return markUncacheable(func(i *runtime.Isolate, _ runtime.Value,
 		args []runtime.Value) runtime.Value {
 		c := owningInterpreter(i).call
 		if c.loggedBytes > maxLoggedBytes {

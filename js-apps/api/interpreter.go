@@ -37,6 +37,8 @@ type interpreter struct {
 	appGlobals Globals
 	// call is the present call; host functions find it here.
 	call *callState
+	// askedService means that code ran whose result only a service knows.
+	askedService bool
 	// impure means that code ran which must run again for each request.
 	impure      bool
 	hasBaseline bool
@@ -143,7 +145,7 @@ func (it *interpreter) reset() {
 	} else {
 		it.iso.Reset()
 	}
-	it.logMetrics, it.impure, it.loadInterrupted = true, false, false
+	it.logMetrics, it.impure, it.askedService, it.loadInterrupted = true, false, false, false
 	if it.globalsOnly {
 		clear(it.modules)
 	}

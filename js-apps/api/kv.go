@@ -252,7 +252,7 @@ func (it *interpreter) permittedTable(h *tableHandle, method string,
 // beginAccess opens a permitted table for a method. After false an exception is pending.
 func (it *interpreter) beginAccess(h *tableHandle, t *openTable, method string,
 	args []runtime.Value) bool {
-	it.impure = true
+	it.impure, it.askedService = true, true
 	if t.m == nil { // only now: an unused handle has no effect on the transaction
 		t.m = it.call.host.Tx.Map(t.name)
 	}

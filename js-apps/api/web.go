@@ -15,7 +15,7 @@ var webFunctions = []hostFunction{
 	newHostFunction("encodeUTF8", 1, strToBuf),
 	newHostFunction("decodeUTF8", 2, decodeUTF8),
 	newHostFunction("parseURL", 3, parseURL),
-	newHostFunction("fillRandom", 1, markImpure(fillRandom)),
+	newHostFunction("fillRandom", 1, markUncacheable(fillRandom)),
 	newHostFunction("className", 1, className),
 	newHostFunction("tracksLength", 1, tracksLength),
 	newHostFunction("lookUpZone", 2, lookUpZone),

@@ -17,8 +17,9 @@ type Step struct {
 	// Earliest and Latest are the extremes of those times.
 	Earliest time.Time `json:"earliest"`
 	Latest   time.Time `json:"latest"`
-	// IsRecorded is set if a recorded time is among those that a signature contradicts.
-	IsRecorded bool `json:"recorded,omitempty"`
+	// HasInnerTimes is set if the step may have times between the two: those that transactions
+	// have recorded, or those of steps that were joined.
+	HasInnerTimes bool `json:"inner_times,omitempty"`
 }
 
 // String names the step for a person.
@@ -40,7 +41,7 @@ func AppendStep(list []Step, s Step) []Step {
 	if len(list) < maxSteps && (s.Earliest.After(last.Latest) || s.Latest.Before(last.Earliest)) {
 		return append(list, s)
 	}
-	last.Last, last.IsRecorded = s.Last, last.IsRecorded || s.IsRecorded
+	last.Last, last.HasInnerTimes = s.Last, true
 	last.include(s.Earliest)
 	last.include(s.Latest)
 	return list
@@ -90,11 +91,12 @@ func (r *SegmentReader) Add(seqno ledger.Seqno, ws ledger.WriteSet) (s Segment, 
 	}
 	s.SignedAt = at.UTC()
 	times.include(s.SignedAt)
-	times.IsRecorded = times.Latest.After(at) || at.Sub(times.Earliest) > MaxDrift*time.Millisecond
+	times.HasInnerTimes = times.Latest.After(at) ||
+		at.Sub(times.Earliest) > MaxDrift*time.Millisecond
 	if r.Previous.After(at) {
 		times.include(r.Previous)
 	}
-	if times.IsRecorded || r.Previous.After(at) {
+	if times.HasInnerTimes || r.Previous.After(at) {
 		s.Step = new(times)
 	}
 	r.Previous = s.SignedAt

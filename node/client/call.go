@@ -45,6 +45,10 @@ type call struct {
 	pause         time.Duration // that the last attempt's answer asked for
 	skipsQueue    bool
 	failsFast     bool
+	// awaitsConnection lifts connectTimeout, where Do has none either.
+	awaitsConnection bool
+	// hasEcho: an answer has named its attempt, so the service knows idempotency keys.
+	hasEcho bool
 	// needsPerson: a failure was one that may last until somebody mends a certificate or the app.
 	needsPerson bool
 }
@@ -131,7 +135,12 @@ func (c *call) tryNodes(ctx context.Context) step {
 	urls := *c.client.urls.Load()
 	at := int(c.client.preferred.Load()) % len(urls)
 	for began, tried := time.Now(), 1; ; tried++ {
-		next := c.tryNode(ctx, urls[at]+c.path)
+		c.awaitsConnection = c.failsFast &&
+			(tried == len(urls) || len(urls) == 1 || c.client.hasSlowHandshake())
+		next, isSafe := c.checkRepeat(ctx, urls[at])
+		if isSafe {
+			next = c.tryNode(ctx, urls[at]+c.path)
+		}
 		if next == stepRetry || next == stepGiveUp {
 			at = (at + 1) % len(urls)
 		}
@@ -139,7 +148,8 @@ func (c *call) tryNodes(ctx context.Context) step {
 		if next != stepRetry && next != stepPoll {
 			return next
 		}
-		if c.failsFast && !c.inDoubt && tried >= len(urls) && time.Since(began) >= c.retryTimeout() {
+		if c.failsFast && !c.inDoubt && tried >= len(urls) &&
+			time.Since(began) >= c.retryTimeout() {
 			return stepGiveUp
 		}
 		if c.persists && next == stepRetry && ctx.Err() == nil {
@@ -153,6 +163,26 @@ func (c *call) tryNodes(ctx context.Context) step {
 		}
 		ctx = silence.Mute(ctx) // a series of refusals is no progress
 	}
+}
+
+// checkRepeat asks a node whether it would honour the key of a write that may have run. CCF ignores
+// keys, and people use the commands there too.
+func (c *call) checkRepeat(ctx context.Context, url string) (otherwise step, isSafe bool) {
+	if !c.failsFast || !c.inDoubt || c.hasEcho {
+		return stepRetry, true
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*connectTimeout)
+	defer cancel()
+	probe, name := request{method: http.MethodGet, path: "/node/version"}, cryptorand.Text()
+	probe.header = http.Header{AttemptHeader: {name}}
+	a, _, err := c.client.roundTrip(ctx, url+probe.path, &probe)
+	if err != nil || a.Status >= http.StatusInternalServerError {
+		return stepRetry, false
+	}
+	if c.hasEcho = a.Header.Get(replyToHeader) == name; !c.hasEcho {
+		c.key = ""
+	}
+	return stepGiveUp, c.hasEcho
 }
 
 // retryTimeout returns how long Do would retry after the call's last answer.
@@ -192,6 +222,9 @@ func (c *call) attempt(ctx context.Context, target string) step {
 	defer cancel(nil)
 	timer := time.AfterFunc(connectTimeout, func() { cancel(errSilent) })
 	defer timer.Stop()
+	if c.awaitsConnection {
+		timer.Stop()
+	}
 	// A request counts as sent once it has a connection: HTTP/2 may write it after a cancellation.
 	var connection atomic.Pointer[httptrace.GotConnInfo]
 	trace := &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) {
@@ -212,6 +245,7 @@ func (c *call) attempt(ctx context.Context, target string) step {
 	if c.pause = retryAfter(a); c.persists && a.Status == http.StatusTooManyRequests {
 		c.pause = askedPause(a)
 	}
+	c.hasEcho = c.hasEcho || a.Header.Get(replyToHeader) == name
 	c.result, c.cause = &Result{Answer: *a}, cmp.Or(a.Err(), errNotReady)
 	return c.afterAnswer(a)
 }

@@ -173,8 +173,8 @@ func isPassingRefusal(a *Answer) bool {
 	return a.Status == http.StatusServiceUnavailable || e.Code == "SessionConsistencyLost"
 }
 
-// IsInDoubt reports whether a response asks for a retry by its status, although the request may have
-// taken effect.
+// IsInDoubt reports whether a response asks for a retry by its status, although the request may
+// have taken effect.
 func (a *Answer) IsInDoubt() bool {
 	return (a.Status == http.StatusServiceUnavailable || a.Status == http.StatusGatewayTimeout) &&
 		a.Header.Get(executedHeader) != "no" && a.Header.Get(WroteHeader) != "no" &&

@@ -26,7 +26,8 @@ func OfferKey(key string) CallOption {
 }
 
 // FailFast retries a request that certainly did not run only as long as Do would, so that a person
-// soon learns of a wrong address. A write that may have run is retried as usual.
+// soon learns of a wrong address. A write that may have run is retried as usual, once a node has
+// shown that it knows keys.
 func FailFast() CallOption { return func(c *call) { c.failsFast = true } }
 
 // WithHeader sets a header of the request.

@@ -21,8 +21,10 @@ import (
 const (
 	// minStreak is how long a route must be refused without exception before that is a condition.
 	minStreak = 3 * time.Second
-	// streakTimeout is how long a streak outlasts its last refusal.
+	// streakTimeout is how long a condition outlasts the time at which the next refusal was due.
 	streakTimeout = 15 * time.Second
+	// maxPause is the longest time between two refusals of one streak.
+	maxPause = 5 * time.Minute
 	// maxStreaks bounds the memory. The list is not empty for lack of a further one.
 	maxStreaks = 256
 )
@@ -82,6 +84,11 @@ type streak struct {
 	code        string // of the last refusal
 	view        ledger.View
 	first, last time.Time
+	pause       time.Duration // before the last refusal
+}
+
+func (s streak) isCondition() bool {
+	return s.last.Sub(s.first) >= minStreak && time.Since(s.last) <= s.pause+streakTimeout
 }
 
 // Refused notes that the node itself has turned a user's request away.
@@ -100,7 +107,7 @@ func (l *List) Refused(route Route, code string) {
 	if l.streaks == nil {
 		l.streaks = map[Route]streak{}
 	}
-	l.streaks[route] = streak{code, view, cmp.Or(s.first, now), now}
+	l.streaks[route] = streak{code, view, cmp.Or(s.first, now), now, now.Sub(cmp.Or(s.last, now))}
 	l.hasStreaks.Store(true)
 }
 
@@ -120,7 +127,7 @@ func (l *List) Served(route Route) {
 func (l *List) dropEnded(view ledger.View) {
 	now := time.Now()
 	maps.DeleteFunc(l.streaks, func(_ Route, s streak) bool {
-		return s.view != view || now.Sub(s.last) > streakTimeout
+		return s.view != view || now.Sub(s.last) > maxPause
 	})
 	l.hasStreaks.Store(len(l.streaks) > 0)
 }
@@ -139,9 +146,11 @@ func (l *List) Current() (list []nodeapi.Condition) {
 	defer l.mu.Unlock()
 	l.dropEnded(view)
 	for _, s := range l.streaks {
-		list = append(list, If(s.last.Sub(s.first) >= minStreak, s.code,
+		list = append(list, If(s.isCondition(), s.code,
 			"refuses all requests to an endpoint with "+s.code, remedies[s.code])...)
 	}
-	slices.SortStableFunc(list, func(a, b nodeapi.Condition) int { return cmp.Compare(a.Code, b.Code) })
+	slices.SortStableFunc(list, func(a, b nodeapi.Condition) int {
+		return cmp.Compare(a.Code, b.Code)
+	})
 	return slices.CompactFunc(list, func(a, b nodeapi.Condition) bool { return a.Code == b.Code })
 }

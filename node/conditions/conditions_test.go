@@ -21,8 +21,13 @@ func TestOnlyAStreakThatLastsIsACondition(t *testing.T) {
 		"reads are served":    {"ModelBusy", func(l *List) { l.Served(read) }, 1},
 		"one write is served": {"ModelBusy", func(l *List) { l.Served(write) }, 0},
 		"an election ends":    {"ModelBusy", func(*List) { view++ }, 0},
-		"no request comes":    {"ModelBusy", func(*List) { time.Sleep(streakTimeout + 1) }, 0},
-		"the app's own code":  {"AnnIsBankrupt", func(*List) {}, 0},
+		"no request comes":    {"ModelBusy", func(*List) { time.Sleep(2 * streakTimeout) }, 0},
+		"requests are rare": {"ModelBusy", func(l *List) {
+			time.Sleep(time.Minute)
+			l.Refused(write, "ModelBusy")
+			time.Sleep(time.Minute)
+		}, 1},
+		"the app's own code": {"AnnIsBankrupt", func(*List) {}, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := &List{View: func() ledger.View { return view }}

@@ -57,8 +57,8 @@ type scanner struct {
 	pending  pendingRows
 	err      error // that ended the visits
 	segments txtime.SegmentReader
-	// wantsSkip has ended the visits. The last search went up to searched, from before the period or
-	// from after it.
+	// wantsSkip has ended the visits. The last search went up to searched, from before the period
+	// or from after it.
 	wantsSkip      bool
 	searched       ledger.Seqno
 	searchedBefore bool

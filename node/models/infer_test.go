@@ -119,7 +119,7 @@ func TestOutputsThatAreTooLargeAreNotRendered(t *testing.T) {
 	}
 }
 
-func TestTheBearerOfATokenIsRecordedByIssuerAndSubject(t *testing.T) {
+func TestTheBearerOfATokenHasInnerTimesByIssuerAndSubject(t *testing.T) {
 	fixture.Equal(t, identifyCaller(&frontend.Identity{Policy: "jwt", JWT: &frontend.JWT{
 		KeyIssuer: "i", Payload: []byte(`{"aud":"a","sub":"s"}`),
 	}}), callerID{Policy: "jwt", ID: "s", Issuer: "i"})

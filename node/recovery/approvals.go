@@ -169,7 +169,8 @@ func (r *Recovery) describePrimary() approval.Primary {
 	replica := r.Ledger()
 	p := approval.Primary{
 		Committed: replica.Committed().Seqno, KnowsOrigin: r.origin.Load() == originAccepted,
-		Leads:   replica.CanReplicate() && !replica.Health().LacksQuorum && !replica.Group().Joint(),
+		Leads: replica.CanReplicate() && !replica.Health().LacksQuorum &&
+			!replica.Group().Joint(),
 		Unseals: r.approvals.unseals.Load(),
 	}
 	if since := r.approvals.quorumSince.Load(); since != nil {

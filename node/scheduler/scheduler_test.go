@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"concordat/js-apps/jobs"
@@ -31,11 +32,12 @@ func TestAJobRunsOnceAndOnTime(t *testing.T) {
 	})
 }
 
-func TestAServiceWithoutTimePaysNothing(t *testing.T) {
+func TestAServiceWithoutTimeOnlyWatchesItsSignatures(t *testing.T) {
 	withNode(t, func(t *testing.T, n *testNode) {
 		n.post(200, "/open/a", "")
 		time.Sleep(time.Hour)
-		fixture.Equal(t, n.begun.Load(), 1)
+		synctest.Wait()
+		fixture.Equal(t, int(n.begun.Load()), 2+int(time.Hour/driftInterval))
 		fixture.Equal(t, len(n.recordedTimes()), 0)
 		fixture.Equal(t, n.scheduler.Clock.last.Load(), nil)
 	})

@@ -55,5 +55,5 @@ func (c *Clock) SignatureTime(previous, recorded int64) int64 {
 		previous = 0
 	}
 	age := min(max(local.UnixMilli()-good.local, 0), surveyLifetimeMillis)
-	return max(good.agreed+age, previous, recorded)
+	return max(good.agreed+age, good.confirmed, previous, recorded)
 }

@@ -65,6 +65,18 @@ func TestASignatureWaitsForNoOtherNode(t *testing.T) {
 	}
 }
 
+func TestOneBackupDatesNothingBeforeAConfirmedTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		voters := []time.Duration{0, 0, 0}
+		clock := newSkewedClock(voters, new(atomic.Int64))
+		confirmed := fixture.Must(clock.Now())(t)
+		synctest.Wait()
+		voters[1], voters[2] = -years, silent
+		time.Sleep(3 * surveyInterval)
+		fixture.Equal(t, clock.SignatureTime(1, 0), confirmed.UnixMilli())
+	})
+}
+
 // The first node of a recovery is alone, and its clock must not count once others have joined.
 func TestALoneNodesClockDoesNotOutlastAJoin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

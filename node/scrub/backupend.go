@@ -9,7 +9,8 @@ import (
 // BackupEnd is how far the longest backup reaches, as a client reports.
 type BackupEnd struct {
 	Last ledger.Seqno `json:"last"`
-	// LacksSince is the time of the first commit after it, in seconds since 1970; 0 if there is none.
+	// LacksSince is the time of the first commit after it, in seconds since 1970; 0 if there is
+	// none.
 	LacksSince uint64 `json:"lacks_since"`
 }
 

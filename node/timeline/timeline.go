@@ -56,7 +56,9 @@ func (t *Timeline) Observe(s txtime.Segment) {
 func (t *Timeline) add(r Run) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	at, _ := slices.BinarySearchFunc(t.runs, r, func(a, b Run) int { return cmp.Compare(a.First, b.First) })
+	at, _ := slices.BinarySearchFunc(t.runs, r, func(a, b Run) int {
+		return cmp.Compare(a.First, b.First)
+	})
 	t.runs = joinRuns(slices.Insert(t.runs, at, r))
 	if len(t.runs) > maxRuns {
 		// The run that has just grown stays, or it could never become long.

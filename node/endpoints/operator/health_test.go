@@ -90,7 +90,7 @@ func TestLagNamesStallsAndCountsFromThePrimarysEnd(t *testing.T) {
 	}}
 	own := `"stalled":{"age_ms":1000,"disables":false,"part":"log"}`
 	fixture.Contains(t, w.get("/node/network/lag").Body, own, `"behind":1`,
-		`"appended":2,"commit_timeout_ms":6000,"commit_wait_ms":9000,"committed":1`,
+		`"appended":2,"committed":1`, `"commit_wait_ms":9000,"commit_timeout_ms":6000`,
 		`"stalled":{"age_ms":60000,"disables":true,"part":"disk"},"standby":true`)
 	w.ledger = nil
 	w.expectGet("/node/health", 200, `{"node_id":"`+w.node.id+`",`+own+`}`)

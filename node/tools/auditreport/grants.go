@@ -78,7 +78,8 @@ func (h *History) countRead(e *ledger.Entry, name, row []byte) {
 	g, now := h.currentGrants[string(name)], h.newMoment(e)
 	i := slices.IndexFunc(g.Reads, func(r *Reads) bool { return r.Table == read.Table })
 	if i < 0 {
-		i, g.Reads = len(g.Reads), append(g.Reads, &Reads{Table: read.Table, Period: Period{From: now}})
+		i = len(g.Reads)
+		g.Reads = append(g.Reads, &Reads{Table: read.Table, Period: Period{From: now}})
 	}
 	g.Reads[i].Pages++
 	g.Reads[i].To = now

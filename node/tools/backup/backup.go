@@ -91,7 +91,8 @@ type Source interface {
 	Snapshots(ctx context.Context) ([]Object, error)
 	// Snapshot returns one snapshot, also one that Snapshots leaves out, or ErrNotFound.
 	Snapshot(ctx context.Context, n snapshot.Name) (Object, error)
-	// Report tells the service the backup's last seqno, and that of its newest snapshot, 0 for none.
+	// Report tells the service the backup's last seqno, and that of its newest snapshot, 0 for
+	// none.
 	Report(ctx context.Context, last, snapshot ledger.Seqno)
 	// Models returns the sealed files of models. It may return other files, too.
 	Models(ctx context.Context) ([]Object, error)

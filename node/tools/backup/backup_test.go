@@ -289,6 +289,7 @@ func TestDamagedBackups(t *testing.T) {
 	good := Dir(t.TempDir())
 	fixture.Must(s.run(t, good))(t)
 	content := files(t, string(good))
+	delete(content, lockName) // it is empty
 	lay := func(t *testing.T) Dir {
 		d := Dir(t.TempDir())
 		for name, b := range content {

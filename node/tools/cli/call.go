@@ -162,7 +162,7 @@ func (f *callFlags) fetchResult(ctx context.Context, c *client.Client, path stri
 // judgeResult returns the error for an answer outside 2xx.
 func (f *callFlags) judgeResult(r *client.Result) error {
 	if f.writes() && r.IsInDoubt() {
-		return cmdutil.NotRetryable(fmt.Errorf("%w %s", r.Err(), lookBeforeRepeat))
+		return cmdutil.NotRetryable(fmt.Errorf("%w (%s)", r.Err(), lookBeforeRepeat))
 	}
 	return r.Err()
 }

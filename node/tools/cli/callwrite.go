@@ -49,7 +49,8 @@ func submit(ctx context.Context, c *client.Client, method, path string, header h
 	path, _, _ = strings.Cut(strings.ReplaceAll(path, " ", "%20"), "#")
 	result, err := c.Submit(ctx, method, path, content, options...)
 	failed, _ := errors.AsType[*client.CallError](err)
-	if failed != nil && failed.Result != nil && !errors.Is(failed, client.ErrUnknown) {
+	_, isAnswer := errors.AsType[*client.ServiceError](err) // or the result is an earlier attempt's
+	if isAnswer && failed.Result != nil && !errors.Is(failed, client.ErrUnknown) {
 		return failed.Result, nil
 	}
 	return result, failed

@@ -3,13 +3,17 @@ package cli
 import (
 	"errors"
 	"io"
+	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
@@ -21,6 +25,7 @@ import (
 func losingNode(t *testing.T, honoursKeys bool, lost int) (flags []string, keys chan string) {
 	keys = make(chan string, 9)
 	return pki.Flags(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("x-concordat-reply-to", r.Header.Get(client.AttemptHeader))
 		if !honoursKeys && strings.Contains(r.Header.Get("x-concordat-wait"), "idempotent") {
 			w.Header().Set("x-concordat-executed", "no")
 			http.Error(w, `{"error":{"code":"NotIdempotent"}}`, http.StatusBadRequest)
@@ -54,9 +59,53 @@ func TestAWriteIsRepeatedOnlyUnderItsKey(t *testing.T) {
 	fixture.Equal(t, len(keys), 0)
 }
 
+func TestAWriteIsNotRepeatedAtANodeThatIgnoresKeys(t *testing.T) {
+	var paid atomic.Int64
+	flags := pki.Flags(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost && paid.Add(1) == 1 {
+			w.WriteHeader(http.StatusGatewayTimeout)
+		}
+	})
+	payCommitted(t, flags).Exits(exitError).PrintsStderr("could write twice")
+	fixture.Equal(t, paid.Load(), 1)
+}
+
+func payCommitted(t *testing.T, flags []string) fixture.CommandResult {
+	return runCLI(t, append([]string{"call", "/pay", "-d", "1", "--committed"}, flags...)...)
+}
+
+func TestARedirectToADeadPrimaryIsRetryable(t *testing.T) {
+	gone := httptest.NewTLSServer(nil)
+	gone.Close()
+	payCommitted(t, pki.Flags(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("x-concordat-executed", "no")
+		http.Redirect(w, r, gone.URL, http.StatusTemporaryRedirect)
+	})).Exits(exitNotReady)
+}
+
+func TestAWriteWaitsForASlowHandshake(t *testing.T) {
+	t.Parallel()
+	flags := pki.Flags(t, func(http.ResponseWriter, *http.Request) {})
+	node := fixture.Must(net.Dial("tcp", strings.TrimPrefix(flags[1], "https://")))(t)
+	defer node.Close()
+	link := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
+	defer link.Close()
+	time.AfterFunc(6*time.Second, func() {
+		if caller, err := link.Accept(); err == nil {
+			defer caller.Close()
+			go func() { _, _ = io.Copy(node, caller) }()
+			_, _ = io.Copy(caller, node)
+		}
+	})
+	flags[1] = "https://" + link.Addr().String()
+	payCommitted(t, flags).Exits(exitOK)
+}
+
 func TestOnlyACommandWithItsKeyIsRetryable(t *testing.T) {
 	failed := &client.CallError{Outcome: client.ErrUnknown, Cause: syscall.ECONNREFUSED, Key: "k"}
-	for code, header := range map[int]http.Header{exitError: {}, exitNotReady: {idempotencyHeader: {"k"}}} {
+	for code, header := range map[int]http.Header{
+		exitError: {}, exitNotReady: {idempotencyHeader: {"k"}},
+	} {
 		err := explainOutcome(failed, header)
 		fixture.Equal(t, cmdutil.ExitCode(err), code)
 		fixture.Fails(t, err, "Idempotency-Key: k")

@@ -74,7 +74,7 @@ func TestPeriodsWithClockRegression(t *testing.T) {
 		s.nextTime, s.stopTimes = iter.Pull(slices.Values(times))
 		var got []ledger.Seqno
 		for seqno := ledger.Seqno(1); seqno <= 9; seqno++ {
-			if _, _, selected := s.selectEntry(nil, seqno); selected {
+			if _, _, selected := s.selectEntry(&ledger.Entry{}, seqno); selected {
 				got = append(got, seqno)
 			}
 		}

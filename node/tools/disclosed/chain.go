@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"concordat/ledger"
 	"concordat/ledger/disclosure"
 	"concordat/ledger/txtime"
 )
@@ -123,17 +124,34 @@ func (c *Chain) AllGaps() []Gap {
 	gaps := append([]Gap{}, c.Gaps...)
 	for _, s := range c.Steps {
 		if leavesPeriod(s, &c.Last.Scope) {
-			gaps = append(gaps, Gap{Gap: disclosure.Gap{First: s.First, Last: s.Last, Reason: gapClock}})
+			gaps = append(gaps, clockGap(s.First, s.Last))
 		}
+	}
+	if c.Last != nil && endsPeriodEarly(c.Last, time.Now()) {
+		gaps = append(gaps, clockGap(1, c.Last.Signature.Seqno))
 	}
 	return gaps
 }
 
+func clockGap(first, last ledger.Seqno) Gap {
+	return Gap{Gap: disclosure.Gap{First: first, Last: last, Reason: gapClock}}
+}
+
+// endsPeriodEarly reports whether a page's signature is after the period, and from the future by
+// the service's clock or the reader's. The time never goes back, so a clock that was ahead once has
+// dated all rows since then.
+func endsPeriodEarly(h *disclosure.Header, now time.Time) bool {
+	const maxReaderSkew = 24 * time.Hour
+	at := h.Signature.SignedAt
+	return !at.Before(h.To) &&
+		(at.Sub(h.ReadAt) > txtime.MaxDrift*time.Millisecond || at.Sub(now) > maxReaderSkew)
+}
+
 // leavesPeriod reports whether a step has times both in a period and outside it. Two signatures
-// that pass over a whole period have none in it, but recorded times may be anywhere in the step.
+// that pass over a whole period have none in it, but inner times may be anywhere in the step.
 func leavesPeriod(s txtime.Step, period *disclosure.Scope) bool {
 	surrounds := s.Earliest.Before(period.From) && !s.Latest.Before(period.To)
-	return period.Includes(s.Earliest) != period.Includes(s.Latest) || surrounds && s.IsRecorded
+	return period.Includes(s.Earliest) != period.Includes(s.Latest) || surrounds && s.HasInnerTimes
 }
 
 // CheckEnd returns an error unless the newest page reached the end of the ledger.

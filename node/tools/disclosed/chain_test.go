@@ -45,11 +45,32 @@ func TestAStepIsAGapIfItMayHaveMovedARowOutOfThePeriod(t *testing.T) {
 	} {
 		h := newDraft(1).header
 		h.Steps = []txtime.Step{
-			{Earliest: march(c.earliest), Latest: march(c.latest), IsRecorded: c.isRecorded},
+			{Earliest: march(c.earliest), Latest: march(c.latest), HasInnerTimes: c.isRecorded},
 		}
 		var chain Chain
 		fixture.Check(t, chain.Add(&Page{Header: &h}))
 		fixture.Equal(t, len(chain.Steps), 1)
 		fixture.Equal(t, len(chain.GapsInPeriod()), c.gaps, c)
+	}
+}
+
+func TestNoClockHidesItsGap(t *testing.T) {
+	future := time.Now().AddDate(9, 0, 0)
+	for name, change := range map[string]func(*disclosure.Header){
+		"two steps that meet in the period": func(h *disclosure.Header) {
+			h.Steps = []txtime.Step{
+				{Earliest: march(-9), Latest: march(10)}, {Earliest: march(10), Latest: march(99)},
+			}
+		},
+		"a signature after the read": func(h *disclosure.Header) { h.Signature.SignedAt = h.To },
+		"both are from the future": func(h *disclosure.Header) {
+			h.Signature.SignedAt, h.ReadAt = future, future
+		},
+	} {
+		h := newDraft(1).header
+		change(&h)
+		var c Chain
+		fixture.Check(t, c.Add(&Page{Header: &h}))
+		fixture.Equal(t, len(c.GapsInPeriod()), 1, name)
 	}
 }

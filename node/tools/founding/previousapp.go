@@ -70,7 +70,8 @@ func (s *appSearch) apply(e *ledger.Entry) {
 		return
 	}
 	old := s.present
-	next := deployment{e.ID(), withChanges(old.modules, modules), withChanges(old.endpoints, endpoints)}
+	next := deployment{e.ID(), withChanges(old.modules, modules),
+		withChanges(old.endpoints, endpoints)}
 	if maps.Equal(old.modules, next.modules) && maps.Equal(old.endpoints, next.endpoints) {
 		return
 	}

@@ -92,7 +92,8 @@ func TestSummarize(t *testing.T) {
 		f := &Facts{
 			Target:   Target{MemberID: "m", Memory: "copy", ServiceCert: []byte(lasting)},
 			Network:  &nodeapi.Network{Status: tables.ServiceOpen, Primary: "n", Cert: lasting, Approval: &nodeapi.ApprovalRule{}},
-			Progress: []nodeapi.Progress{alive, alive, alive}, Member: &client.MemberInfo{Status: "Active"},
+			Progress: []nodeapi.Progress{alive, alive, alive},
+			Member:   &client.MemberInfo{Status: "Active"},
 			Follower: &follow.Status{At: now, Remembered: "2.9"}, Readiness: readyReport(),
 		}
 		c.change(f)

@@ -250,7 +250,8 @@ func (s source) fetchOwners(ctx context.Context) {
 
 // hasDisabledNode reports whether a node has said that it cannot work, or the primary has.
 func (f *Facts) hasDisabledNode() bool {
-	return slices.ContainsFunc(f.SelfReports, func(r nodeapi.SelfReport) bool { return r.IsDisabled() }) ||
+	isDisabled := func(r nodeapi.SelfReport) bool { return r.IsDisabled() }
+	return slices.ContainsFunc(f.SelfReports, isDisabled) ||
 		slices.ContainsFunc(f.Progress, func(p nodeapi.Progress) bool { return p.IsDisabled() })
 }
 
@@ -280,7 +281,8 @@ func (f *Facts) isRecovering() bool {
 // probe asks one node about itself, which needs nothing that may be stuck, and about its service.
 func (f *Facts) probe(ctx context.Context, c *client.Client, url string) {
 	get, network := c.GetJSON, new(nodeapi.Network)
-	if self := (nodeapi.SelfReport{}); get(ctx, nodeapi.HealthPath, &self) == nil { // older nodes lack it
+	var self nodeapi.SelfReport
+	if get(ctx, nodeapi.HealthPath, &self) == nil { // older nodes lack it
 		f.SelfReports = []nodeapi.SelfReport{self}
 	}
 	f.Fault = get(ctx, nodeapi.NetworkPath, network)

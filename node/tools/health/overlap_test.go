@@ -20,7 +20,8 @@ func TestAnOverlapTellsItsDateAndWhoIsCutOff(t *testing.T) {
 	former, next := newAuthority(), newAuthority()
 	for own, want := range map[string]Severity{former: Notice, former + next: None, next: None} {
 		var s Summary
-		f := &Facts{Network: &nodeapi.Network{Announced: &nodeapi.AnnouncedAuthority{Cert: next, Until: until}}}
+		f := &Facts{Network: &nodeapi.Network{Announced: &nodeapi.AnnouncedAuthority{Cert: next,
+			Until: until}}}
 		f.ServiceCert = []byte(own)
 		s.noteOverlap(f)
 		fixture.Contains(t, s.Certificates, "2031-01-31T12:00:00Z", "are cut off")

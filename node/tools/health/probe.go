@@ -155,9 +155,11 @@ func (f *Facts) explainsFailedSend(sender *Work, receiver string) bool {
 func (f *Facts) isBehindStuckLink() bool {
 	responding := slices.DeleteFunc(slices.Clone(f.Work),
 		func(w Work) bool { return w.Fault != nil })
-	return len(responding) == 1 && slices.ContainsFunc(f.SelfReports, func(r nodeapi.SelfReport) bool {
-		return r.ID == responding[0].ID && r.Stalled != nil && r.Stalled.Part == rule.Link.String()
-	})
+	return len(responding) == 1 &&
+		slices.ContainsFunc(f.SelfReports, func(r nodeapi.SelfReport) bool {
+			return r.ID == responding[0].ID && r.Stalled != nil &&
+				r.Stalled.Part == rule.Link.String()
+		})
 }
 
 func (f *Facts) isCutOff(w *Work) bool { return len(w.Unreached) >= len(f.Work)-1 }

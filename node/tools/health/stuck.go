@@ -71,7 +71,9 @@ func (f *Facts) listStalls() (list []Finding) {
 		}
 	}
 	for _, r := range f.SelfReports {
-		isKnown := func(p nodeapi.Progress) bool { return p.ID == r.ID && p.Status == tables.NodeTrusted }
+		isKnown := func(p nodeapi.Progress) bool {
+			return p.ID == r.ID && p.Status == tables.NodeTrusted
+		}
 		if len(f.Progress) == 0 || slices.ContainsFunc(f.Progress, isKnown) {
 			add(r.ID, r.Stalled)
 		}

@@ -41,7 +41,8 @@ func newThreeNodes() *Facts {
 }
 
 func stalled(part string) nodeapi.Report {
-	return nodeapi.Report{Stalled: &nodeapi.Stall{Part: part, AgeMillis: 12_300, Disables: part != "log"}}
+	return nodeapi.Report{Stalled: &nodeapi.Stall{Part: part, AgeMillis: 12_300,
+		Disables: part != "log"}}
 }
 
 // expectStuck compares all that a summary blames, so that no working node is named.
@@ -73,7 +74,9 @@ func TestStuckNodesAreNamed(t *testing.T) {
 			},
 		},
 		"only the node itself knows": {
-			func(f *Facts) { f.SelfReports = []nodeapi.SelfReport{{ID: bob, Report: stalled("flush")}} },
+			func(f *Facts) {
+				f.SelfReports = []nodeapi.SelfReport{{ID: bob, Report: stalled("flush")}}
+			},
 			"bob:flush", []string{"2 of 3 alive"},
 		},
 		"an unread log leaves the quorum": {
@@ -130,7 +133,8 @@ func TestStuckNodesAreNamed(t *testing.T) {
 		},
 		"a primary on standby": {
 			func(f *Facts) {
-				f.SelfReports = []nodeapi.SelfReport{{ID: alice, Report: nodeapi.Report{Standby: true}}}
+				f.SelfReports = []nodeapi.SelfReport{{ID: alice,
+					Report: nodeapi.Report{Standby: true}}}
 			}, "",
 			[]string{"is on standby, but leads until another node can"},
 		},

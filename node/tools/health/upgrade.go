@@ -92,7 +92,9 @@ func (s *Summary) judgeUpgrade(f *Facts, now time.Time) {
 
 // describeUpgrade says who must do what.
 func describeUpgrade(f *Facts) string {
-	isDown := func(p nodeapi.Progress) bool { return p.Status == tables.NodeTrusted && !p.IsAlive() }
+	isDown := func(p nodeapi.Progress) bool {
+		return p.Status == tables.NodeTrusted && !p.IsAlive()
+	}
 	hasDownNode := slices.ContainsFunc(f.Progress, isDown)
 	switch u := &f.Upgrade; {
 	case u.hasSeveralCodes:

@@ -35,3 +35,13 @@ func TestAProposalMayNeedOnlyWhatAllNodesHave(t *testing.T) {
 		service.Close()
 	}
 }
+
+func TestNoHarmlessCallExcusesAModuleThatThrows(t *testing.T) {
+	const proposal = `{"actions":[{"name":"set_js_app","args":{"bundle":{"metadata":{"endpoints":
+		{"/a":{"get":{"js_module":"a.js","js_function":"f","mode":"readonly"}}}},
+		"modules":[{"name":"a.js","module":"%s; null.x; export function f() {}"}]}}}]}`
+	for _, call := range []string{"Math.random()", "Date.now()", "console.log(1)"} {
+		_, err := CheckProposal(t.Context(), nil, fmt.Appendf(nil, proposal, call))
+		fixture.Fails(t, err, "cannot load", call)
+	}
+}

@@ -44,7 +44,8 @@ func (s *State) impliedProgram(r *Request, isVoted bool) (program, error) {
 		return program{Code: s.votedCode(), note: nextUpgradeNote, isOtherBuild: mayBeOwn}, nil
 	case !wantsNext && s.runsOnlyListedCode():
 		return program{
-			Code: s.trusted[0].code, note: nextUpgradeNote, isOtherBuild: mayBeOwn, isOnlyRunning: true,
+			Code: s.trusted[0].code, note: nextUpgradeNote, isOtherBuild: mayBeOwn,
+			isOnlyRunning: true,
 		}, nil
 	}
 	return program{}, s.askForCode()

@@ -24,7 +24,8 @@ var oldCode, newCode = Code{HostData: strings.Repeat("0", 64)}, Code{HostData: s
 func newNode(name string, code Code) *node {
 	return &node{
 		Progress: nodeapi.Progress{
-			ID: strings.Repeat(name, 64), Operator: strings.Repeat(name, 64), SilentMillis: new(int64),
+			ID: strings.Repeat(name, 64), Operator: strings.Repeat(name, 64),
+			SilentMillis: new(int64),
 		},
 		label: name, address: name + ":1", code: code, knowsUpgrades: true,
 	}

@@ -25,8 +25,8 @@ import (
 	"concordat/tests/service"
 )
 
-// addRevocationEndpoints adds the node's table of routes, and an endpoint whose policy knows nothing
-// of revoked keys.
+// addRevocationEndpoints adds the node's table of routes, and an endpoint whose policy knows
+// nothing of revoked keys.
 func addRevocationEndpoints(a *app.App) {
 	a.Handle("GET", "/go/routes", func(c *app.Ctx) error {
 		var routes []string
@@ -128,9 +128,10 @@ func TestARevokedKeyHasNoRightAtAnyRoute(t *testing.T) {
 	}
 	fixture.Check(t, nameFollower(operator))
 	checkIn := func() error {
-		return c.CheckIn(t.Context(), member.ID, fixture.Must(cose.SignGov(rand.Reader, operator.Key,
-			cose.RequestHeader{Kid: service.CertID(t, operator.PEM), Type: cose.TypeCheckIn,
-				CreatedAt: cose.UnixSeconds(time.Now())}, []byte("{}")))(t), false)
+		return c.CheckIn(t.Context(), member.ID,
+			fixture.Must(cose.SignGov(rand.Reader, operator.Key,
+				cose.RequestHeader{Kid: service.CertID(t, operator.PEM), Type: cose.TypeCheckIn,
+					CreatedAt: cose.UnixSeconds(time.Now())}, []byte("{}")))(t), false)
 	}
 
 	var table []string
@@ -142,7 +143,9 @@ func TestARevokedKeyHasNoRightAtAnyRoute(t *testing.T) {
 	listPrivileged := func(probers []prober, routes ...string) (list string) {
 		for _, route := range routes {
 			want := stranger.status(url, route)
-			if slices.ContainsFunc(probers, func(p prober) bool { return p.status(url, route) != want }) {
+			if slices.ContainsFunc(probers, func(p prober) bool {
+				return p.status(url, route) != want
+			}) {
 				list += route + "\n"
 			}
 		}

@@ -81,6 +81,7 @@ var kinds = []kind{
 	{"backup-model", `backup/models/[0-9a-f-]+\.sealed`, recovers | lasts},
 	{"backup-keyring", `backup/` + keyringFile, recovers | lasts},
 	{"backup-tail", `backup/(ledger\.tail|snapshot\.waiting)`, 0},
+	{"backup-lock", `backup/backup\.lock`, 0},
 	{"backup-state", `backup/backup\.json`, recovers},
 	{"backup-service-cert", `backup/service_cert\.pem`, recovers},
 }

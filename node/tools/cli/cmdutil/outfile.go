@@ -27,7 +27,8 @@ func CheckOutputFile(name string) error {
 	case err == nil:
 		probe, err = os.OpenFile(name, os.O_WRONLY, 0)
 	case errors.Is(err, fs.ErrNotExist):
-		if probe, err = os.CreateTemp(filepath.Dir(followLinks(name)), outputTempPattern); err == nil {
+		probe, err = os.CreateTemp(filepath.Dir(followLinks(name)), outputTempPattern)
+		if err == nil {
 			defer os.Remove(probe.Name())
 			_, err = probe.WriteString("\n") // the disk may be full
 		}
@@ -43,8 +44,8 @@ func CheckOutputFile(name string) error {
 
 const outputTempPattern = ".concordat-*"
 
-// WriteOutputFile is os.WriteFile, but the file appears whole or not at all. It writes in place only
-// what cannot be replaced, such as a pipe, standard output, or a file in a read-only folder.
+// WriteOutputFile is os.WriteFile, but the file appears whole or not at all. It writes in place
+// only what cannot be replaced, such as a pipe, standard output, or a file in a read-only folder.
 func WriteOutputFile(name string, content []byte, mode fs.FileMode) error {
 	o := atomicfile.Options{
 		TempPattern: outputTempPattern, Mode: mode, UsesUmask: true, DirSyncOptional: true,

@@ -41,7 +41,9 @@ func (a app) checkVoted(ctx context.Context, f *memberFlags, service *client.Cli
 	if err != nil {
 		return nil
 	}
-	if _, err := review.CheckProposal(ctx, service, text); err != nil {
+	warnings, err := review.CheckProposal(ctx, service, text)
+	a.Warn(warnings...)
+	if err != nil {
 		return fmt.Errorf("your vote was not sent: %w (--unchecked sends it anyway)", err)
 	}
 	return nil

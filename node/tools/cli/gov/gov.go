@@ -210,7 +210,8 @@ func (a app) submitProposal(ctx context.Context, f *proposeFlags, name string, t
 	if service != nil {
 		defer service.Close()
 	}
-	if err := cmp.Or(f.validate(), a.checkProposal(ctx, &f.memberFlags, service, name, text)); err != nil {
+	if err := cmp.Or(f.validate(),
+		a.checkProposal(ctx, &f.memberFlags, service, name, text)); err != nil {
 		return err
 	}
 	switch {
