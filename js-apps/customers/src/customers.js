@@ -12,11 +12,15 @@
  */
 
 const checks = concordat.erasure.table("checks");
+// A row has the job that erases a blocked customer.
+const blocks = concordat.erasure.table("blocks");
 
 const RANDOM_UUID = /^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/;
 const MAX_NAME_LENGTH = 200;
 // The length of a row outlasts its erasure. Ten banks' checks fit into this, with the longest name.
 const ROW_BYTES = 4096;
+// For this long a bank can take a block back.
+const BLOCK_MILLIS = 14 * 24 * 3600 * 1000;
 
 export const check = forCustomer((id, request) => {
   const input = parseCheck(request);
@@ -24,7 +28,7 @@ export const check = forCustomer((id, request) => {
     return failure(400, "InvalidInput", 'Send a name, and the result "passed" or "failed".');
   }
   // A request that was delayed must not bring an erased customer back.
-  if (isErased(id)) return explainAbsence(id);
+  if (isErased(id) || blocks.has(id)) return explainAbsence(id);
   const bank = bankOf(request);
   const all = decodeChecks(checks.get(id)).filter((other) => other.bank !== bank);
   all.push({ bank, ...input, at: new Date(concordat.now()).toISOString() });
@@ -39,17 +43,33 @@ export const readPast = forCustomer((id) => {
   return respondWithChecks(id, concordat.erasure.table(past.kv["checks"]).get(id));
 });
 
+export const block = forCustomer((id, request) => {
+  const refusal = refuseOtherBanks(id, request);
+  if (refusal || blocks.has(id)) return refusal ?? { statusCode: 204 };
+  const job = concordat.schedule(concordat.now() + BLOCK_MILLIS, "/erase-blocked", { id });
+  blocks.set(id, ccf.strToBuf(job));
+  tellBanks(id, "blocked");
+  return { statusCode: 204 };
+});
+
+export const unblock = forCustomer((id, request) => {
+  const refusal = refuseOtherBanks(id, request);
+  const job = blocks.get(id);
+  if (refusal || !job) return refusal ?? { statusCode: 204 };
+  concordat.jobs.cancel(ccf.bufToStr(job));
+  blocks.delete(id);
+  tellBanks(id, "unblocked");
+  return { statusCode: 204 };
+});
+
+/** @param {ccf.Request} request */
+export function eraseBlocked(request) {
+  return eraseNow(request.body.json().id);
+}
+
 export const erase = forCustomer((id, request) => {
   if (isErased(id)) return { statusCode: 204 }; // so a repeat needs no idempotency key
-  const banks = decodeChecks(checks.get(id)).map(({ bank }) => bank);
-  if (banks.length === 0) return explainAbsence(id);
-  if (!banks.includes(bankOf(request))) {
-    return failure(403, "AuthorizationFailed", "Your bank has not checked this customer.");
-  }
-  concordat.erasure.erase(id);
-  checks.delete(id); // This only frees the space.
-  for (const bank of banks) concordat.events.emit(bank, { type: "erased", customer: id });
-  return { statusCode: 204 };
+  return refuseOtherBanks(id, request) ?? eraseNow(id);
 });
 
 export const erasureStatus = forCustomer((id) => ({ body: concordat.erasure.status(id) }));
@@ -69,6 +89,39 @@ function forCustomer(handle) {
     RANDOM_UUID.test(request.params.id)
       ? handle(request.params.id, request)
       : failure(400, "InvalidInput", "A customer's id is a random UUID in lower case.");
+}
+
+/** @param {string} id */
+function eraseNow(id) {
+  tellBanks(id, "erased");
+  concordat.erasure.erase(id);
+  for (const table of [checks, blocks]) table.delete(id); // This only frees the space.
+  return { statusCode: 204 };
+}
+
+/**
+ * @param {string} id
+ * @param {"blocked" | "unblocked" | "erased"} type
+ */
+function tellBanks(id, type) {
+  for (const bank of banksOf(id)) concordat.events.emit(bank, { type, customer: id });
+}
+
+/**
+ * Returns a response unless the caller's bank has checked the customer.
+ * @param {string} id
+ * @param {BankRequest} request
+ */
+function refuseOtherBanks(id, request) {
+  const banks = banksOf(id);
+  if (banks.length === 0) return explainAbsence(id);
+  if (banks.includes(bankOf(request))) return undefined;
+  return failure(403, "AuthorizationFailed", "Your bank has not checked this customer.");
+}
+
+/** @param {string} id */
+function banksOf(id) {
+  return decodeChecks(checks.get(id)).map(({ bank }) => bank);
 }
 
 /** @param {BankRequest} request */
@@ -103,7 +156,7 @@ function decodeChecks(row) {
  * @param {ArrayBuffer | undefined} row
  */
 function respondWithChecks(id, row) {
-  return row ? { body: { checks: decodeChecks(row) } } : explainAbsence(id);
+  return row && !blocks.has(id) ? { body: { checks: decodeChecks(row) } } : explainAbsence(id);
 }
 
 /** @param {string} id */
@@ -113,6 +166,7 @@ function isErased(id) {
 
 /** @param {string} id */
 function explainAbsence(id) {
+  if (blocks.has(id)) return failure(403, "CustomerBlocked", "This customer is blocked.");
   return isErased(id)
     ? failure(410, "CustomerErased", "This customer was erased.")
     : failure(404, "ResourceNotFound", "There is no check of this customer.");

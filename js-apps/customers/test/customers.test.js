@@ -47,6 +47,31 @@ test("only a customer's banks may erase, and each is told once", (service) => {
   assert.deepEqual(west.call("GET", "/app/events").json().events, []);
 });
 
+test("a block hides a customer at once, and erases it unless a bank lifts it", (service) => {
+  const [north, south, west] = ["north", "south", "west"].map((name) => service.user(name));
+  const written = north.call("PUT", `${PATH}/check`, { body }).headers[TRANSACTION];
+  const useAll = () => [
+    south.call("GET", PATH).status,
+    south.call("GET", `${PATH}/past`, { headers: { [TRANSACTION]: written } }).status,
+    south.call("PUT", `${PATH}/check`, { body }).status,
+  ];
+  assert.deepEqual(useAll(), [200, 200, 200]);
+  for (const bank of [north, south]) assert.equal(bank.call("PUT", `${PATH}/block`).status, 204);
+  assert.deepEqual(useAll(), [403, 403, 403]);
+  for (const verb of ["PUT", "DELETE"]) assert.equal(west.call(verb, `${PATH}/block`).status, 403);
+  service.advanceTime(2 * WEEK - 1);
+  assert.equal(south.call("DELETE", `${PATH}/block`).status, 204);
+  service.advanceTime(WEEK);
+  assert.deepEqual(useAll(), [200, 200, 200]);
+
+  north.call("PUT", `${PATH}/block`);
+  assert.deepEqual(south.events().at(-1), { type: "blocked", customer });
+  service.advanceTime(2 * WEEK);
+  assert.deepEqual(useAll(), [410, 410, 410]);
+  assert.deepEqual(south.events().at(-1), { type: "erased", customer });
+  assert.equal(south.call("DELETE", `${PATH}/block`).status, 410);
+});
+
 test("an erasure is complete after the grace period", (service) => {
   const north = service.user("north");
   const status = () => north.call("GET", `${PATH}/erasure`).json();
