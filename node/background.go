@@ -59,8 +59,8 @@ func (n *Node) startBackgroundJobs() {
 			Ledger:    n.opts.resolvePath(c.Ledger.Directory), MaxChunks: c.Cleanup.Chunks,
 			Archives: n.opts.archiveDirs(),
 			Verify:   n.verifySnapshot, VerifyChunk: n.scrubber.VerifyChunk,
-			OnBadSnapshot: n.scrubber.SuspectSnapshot,
-			Release:       r.Release, Log: n.opts.Log,
+			OnBadSnapshot: n.scrubber.SuspectSnapshot, ServiceKeys: n.serviceKeys,
+			Release: r.Release, Log: n.opts.Log,
 		}
 		if n.archive != nil {
 			files.Offload = n.offloadChunks

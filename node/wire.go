@@ -25,11 +25,7 @@ import (
 func (n *Node) wireEndpoints() (err error) {
 	o := &n.opts
 	lost := func() ledger.Seqno { return n.cluster.Lost().Last.Seqno }
-	reader := history.Reader{
-		Source: &n.cluster.LedgerReader, Secrets: n.secrets, ViewAt: n.cluster.ViewAt,
-		NewestSecretRow: n.cluster.NewestSecretRow, Archive: n.archive, Lacks: n.lacksEntry,
-		OnFailure: n.suspectEntry,
-	}
+	reader := n.newHistoryReader()
 	n.history = history.New(history.Config{
 		Reader: reader, Committed: n.cluster.Committed, LostThrough: lost,
 		SoftLimit: n.historyCacheSize(), Now: o.Now,
@@ -60,7 +56,7 @@ func (n *Node) wireEndpoints() (err error) {
 		FetchReport: n.cluster.FetchDiskReport, ID: n.ID(), Now: o.Now, Log: o.Log,
 	})
 	config := n.endpointsConfig(files)
-	config.ServiceKeys = func() ([][]byte, error) { return n.serviceKeys(&reader) }
+	config.ServiceKeys = n.serviceKeys
 	if n.endpoints, err = endpoints.New(config); err != nil {
 		return err
 	}
@@ -74,8 +70,17 @@ func (n *Node) wireEndpoints() (err error) {
 	return nil
 }
 
+func (n *Node) newHistoryReader() history.Reader {
+	return history.Reader{
+		Source: &n.cluster.LedgerReader, Secrets: n.secrets, ViewAt: n.cluster.ViewAt,
+		NewestSecretRow: n.cluster.NewestSecretRow, Archive: n.archive, Lacks: n.lacksEntry,
+		OnFailure: n.suspectEntry,
+	}
+}
+
 // serviceKeys returns the key of the open service, and those of the services before it.
-func (n *Node) serviceKeys(reader *history.Reader) ([][]byte, error) {
+func (n *Node) serviceKeys() ([][]byte, error) {
+	reader := n.newHistoryReader()
 	tx := n.state.Begin()
 	defer tx.Release()
 	return recovery.ServiceKeys(tx, func(seqno ledger.Seqno) (ledger.WriteSet, error) {

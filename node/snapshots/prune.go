@@ -1,6 +1,7 @@
 package snapshots
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -16,11 +17,12 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
+	"concordat/ledger/keys"
 	"concordat/ledger/snapshot"
 )
 
 // Pruner removes the snapshots and ledger files that exceed a node's retention limits. It removes
-// nothing without proof: a snapshot only if a newer one is whole and was made by this service, and
+// nothing without proof: a snapshot only if it is this service's and a newer one is whole, and
 // a ledger file only if it verifies and a copy has the same bytes. One goroutine calls Prune.
 type Pruner struct {
 	Snapshots string  // the folder
@@ -32,6 +34,8 @@ type Pruner struct {
 	Archives  []string // folders that may have copies of ledger files
 	// Verify returns an error unless a snapshot is whole and was made by the service.
 	Verify func(path string) error
+	// ServiceKeys returns the public keys of the service and of those that it was recovered from.
+	ServiceKeys func() ([][]byte, error)
 	// OnBadSnapshot gets the name of a snapshot that keeps files from being removed.
 	OnBadSnapshot func(name string)
 	// VerifyChunk returns an error unless a file in Ledger has the bytes that the service wrote.
@@ -44,6 +48,7 @@ type Pruner struct {
 
 	lastRead  string          // the newest snapshot at the last verification
 	restUntil time.Time       // before which it is not read again
+	foreign   []string        // the snapshots of other services
 	warned    map[string]bool // what the log has already
 }
 
@@ -59,6 +64,7 @@ func (p *Pruner) Prune(ctx context.Context) {
 	if err != nil {
 		p.warnOnce("snapshots.directory", err)
 	}
+	paths = slices.DeleteFunc(paths, func(s string) bool { return slices.Contains(p.foreign, s) })
 	if len(paths) == 0 || paths[0] == p.lastRead && time.Now().Before(p.restUntil) {
 		return
 	}
@@ -160,9 +166,33 @@ func (p *Pruner) isChunkGood(n chunk.Name) bool {
 	return err == nil
 }
 
+// checkOwn returns an error unless a snapshot names this service, or one before it.
+func (p *Pruner) checkOwn(path string) error {
+	known, err := p.ServiceKeys()
+	if err != nil {
+		return err
+	}
+	l, err := loadFile(chunk.OS, path, path)
+	if err != nil {
+		return err
+	}
+	defer l.Close()
+	cert, err := keys.ParseCertPEM(l.serviceCertPEM())
+	isNamed := func(key []byte) bool { return bytes.Equal(key, cert.RawSubjectPublicKeyInfo) }
+	if err != nil || slices.ContainsFunc(known, isNamed) {
+		return err
+	}
+	p.foreign = append(p.foreign, path)
+	return errors.New("it is the snapshot of another service: move it away")
+}
+
 func (p *Pruner) removeSnapshots(paths []string) {
 	for _, path := range paths {
-		if err := os.Remove(path); err != nil {
+		err := p.checkOwn(path)
+		if err == nil {
+			err = os.Remove(path)
+		}
+		if err != nil {
 			p.warnOnce(path, err)
 			continue
 		}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"concordat/ledger/chunk"
+	"concordat/ledger/keys"
 	"concordat/ledger/snapshot"
 	"concordat/tests/fixture"
 )
@@ -31,7 +32,11 @@ func newPrunerFixture(t *testing.T) *prunerFixture {
 			os.CopyFS(filepath.Join(dir, name), os.DirFS(filepath.Join(service, name))))
 	}
 	fixture.Check(t, os.CopyFS(k.archive, os.DirFS(filepath.Join(service, "ledger"))))
+	cert := fixture.Must(keys.ParseCertPEM(fixture.File(t, service, "common/service_cert.pem")))(t)
 	k.Pruner = &Pruner{
+		ServiceKeys: func() ([][]byte, error) {
+			return [][]byte{cert.RawSubjectPublicKeyInfo}, nil
+		},
 		Snapshots: filepath.Join(dir, "snapshots"), Ledger: filepath.Join(dir, "ledger"),
 		Archives:      []string{filepath.Join(dir, "nosuch"), k.archive},
 		Verify:        func(string) error { return nil },
@@ -49,6 +54,15 @@ func newPrunerFixture(t *testing.T) *prunerFixture {
 }
 
 func (k *prunerFixture) count(dir string) int { return len(fixture.Find(k.t, dir, "*.committed")) }
+
+func TestTheSnapshotsOfAnotherServiceStay(t *testing.T) {
+	k := newPrunerFixture(t)
+	all := k.count(k.Snapshots)
+	k.MaxSnaps, k.ServiceKeys = new(uint64(1)), func() ([][]byte, error) { return nil, nil }
+	k.Prune(t.Context())
+	fixture.Equal(t, k.count(k.Snapshots), all)
+	fixture.Contains(t, k.log.String(), "another service")
+}
 
 // TestOldSnapshotsArePruned: old snapshots are removed, but none while the newest is not good.
 func TestOldSnapshotsArePruned(t *testing.T) {

@@ -24,15 +24,17 @@ func CheckIntact(fs chunk.Source, path string) error {
 		return err
 	}
 	defer l.Close()
-	var service struct{ Cert string }
-	err = json.Unmarshal(singletonRow(l.Snapshot.Maps, tables.ServiceInfoTable), &service)
-	if err == nil {
-		_, err = l.Snapshot.Verify([]byte(service.Cert), l.Name, receipt.Options{})
-	}
-	if err != nil {
+	if _, err := l.Snapshot.Verify(l.serviceCertPEM(), l.Name, receipt.Options{}); err != nil {
 		return fmt.Errorf("snapshot %s: %w", path, err)
 	}
 	return nil
+}
+
+// serviceCertPEM returns the certificate that the snapshot itself names, nothing if there is none.
+func (l *Loaded) serviceCertPEM() []byte {
+	var service struct{ Cert string }
+	_ = json.Unmarshal(singletonRow(l.Snapshot.Maps, tables.ServiceInfoTable), &service)
+	return []byte(service.Cert)
 }
 
 // Replace fetches a damaged or missing snapshot of the first directory again. If no node has it, a
