@@ -60,8 +60,8 @@ func TestWarningsAboutErasure(t *testing.T) {
 	}
 	app := rowWritingProposal(tables.ModulesTable, "/app.js", "concordat.erasure.erase(id)")
 	expect(app, "ErasureOff", "/app.js")
-	expect(setGrace(86400), "KeyringNeeded")
-	expect(setGrace(3600), "GraceShort KeyringNeeded", "only 1 hour")
+	expect(setGrace(86400), "KeyringNeeded KeyringPublic")
+	expect(setGrace(3600), "GraceShort KeyringNeeded KeyringPublic", "only 1 hour")
 	w.acceptActions(actionJSON("set_erasure", nil))
 	w.put(keyringRecord.Write)
 	expect(app, "")

@@ -119,6 +119,8 @@ declare namespace concordat {
       transactionId?: string;
       erasedAt?: number;
       completedAt?: number;
+      /** Whether the subject has a key now. It is enumerable only for a key after an erasure. */
+      hasKey: boolean;
     }
 
     /** Says how far the last erasure of a subject has come. */

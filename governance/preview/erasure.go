@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"concordat/governance/action"
+	"concordat/governance/readers"
 	"concordat/governance/tables"
 	"concordat/ledger/keyring"
 )
@@ -11,6 +12,7 @@ import (
 // Codes of the warnings about erasure.
 const (
 	KeyringNeeded  = "KeyringNeeded"
+	KeyringPublic  = "KeyringPublic"
 	GraceShort     = "GraceShort"
 	SealedDataLost = "SealedDataLost"
 	ErasureOff     = "ErasureOff"
@@ -30,6 +32,9 @@ func (c *stateComparison) checkErasure() {
 	if before == nil {
 		before = &tables.ErasureRule{}
 		c.warn(KeyringNeeded, "The keys of sealed data are in a keyring outside the ledger. If every copy of it is lost, so is all sealed data, even with the ledger and all shares. Followers and backups copy it from version 0.5.0 on, and earlier nodes get no seat.")
+		if !readers.IsClosed(c.tx) {
+			c.warn(KeyringPublic, "The service is open to strangers, so anybody can fetch the encrypted keyring and keep it. With such a copy, enough members could read all that is erased later, also of future subjects. Vote for set_closed_service first.")
+		}
 	}
 	switch grace := action.FormatPeriod(after.GraceSeconds); {
 	case after.GraceSeconds < before.GraceSeconds:

@@ -19,25 +19,35 @@ func IsClosed(tx *kv.Tx) bool { return tx.Map(tables.ClosedServiceTable).Has(tab
 // a voted reader. A follower has no certificate until it has read the ledger, so the key counts.
 // The caller asks the list of revoked keys.
 func Admits(tx *kv.Tx, cert *x509.Certificate) bool {
-	id := keys.CertKeyID(cert)
-	hasKey := func(text string) bool {
-		known, err := keys.ParseCertPEM([]byte(text))
-		return err == nil && keys.CertKeyID(known) == id
-	}
-	for _, member := range tables.MemberCerts.Keys(tx) {
-		own, _ := tables.MemberCerts.PEM(tx, member)
-		if follower, _ := followerkey.InForce(tx, member); hasKey(follower.Cert) || hasKey(own) {
-			return true
-		}
-	}
-	if isMembersOperator(tx, keys.CertID(cert.Raw)) {
+	if MemberOf(tx, cert) != "" || isMembersOperator(tx, keys.CertID(cert.Raw)) {
 		return true
 	}
 	isVoted := tables.NamesOperator(tx, keys.CertID(cert.Raw))
 	tables.Readers.EachReadable(tx, func(_ string, r tables.Reader) {
-		isVoted = isVoted || hasKey(r.Cert)
+		isVoted = isVoted || hasKeyOf(r.Cert, cert)
 	})
 	return isVoted
+}
+
+// MemberOf returns the member whose own key, or whose follower's, a certificate has. It returns ""
+// if there is none, or no certificate.
+func MemberOf(tx *kv.Tx, cert *x509.Certificate) string {
+	if cert == nil {
+		return ""
+	}
+	for _, member := range tables.MemberCerts.Keys(tx) {
+		own, _ := tables.MemberCerts.PEM(tx, member)
+		follower, _ := followerkey.InForce(tx, member)
+		if hasKeyOf(own, cert) || hasKeyOf(follower.Cert, cert) {
+			return member
+		}
+	}
+	return ""
+}
+
+func hasKeyOf(knownPEM string, cert *x509.Certificate) bool {
+	known, err := keys.ParseCertPEM([]byte(knownPEM))
+	return err == nil && keys.CertKeyID(known) == keys.CertKeyID(cert)
 }
 
 func isMembersOperator(tx *kv.Tx, id string) (found bool) {

@@ -21,6 +21,7 @@ var (
 	nameErasureTxID  = runtime.NewName("transactionId")
 	nameErasedAt     = runtime.NewName("erasedAt")
 	nameCompletedAt  = runtime.NewName("completedAt")
+	nameHasKey       = runtime.NewName("hasKey")
 )
 
 var erasureFunctions = []hostFunction{
@@ -90,7 +91,7 @@ func withSubject(f func(erasureCall) runtime.Value) runtime.HostFunc {
 func (c erasureCall) throw(err error) runtime.Value {
 	message := "Failed to use erasable data: " + err.Error()
 	if errors.Is(err, refusal.ErrNoKeyring) || errors.Is(err, erasure.ErrDisabled) ||
-		errors.Is(err, erasure.ErrLimit) || errors.Is(err, erasure.ErrFull) {
+		errors.Is(err, erasure.ErrFull) {
 		return c.it.throwHostError(message) // which also shows the caller what members must do
 	}
 	return c.it.iso.Throw(runtime.TypeError, message)
@@ -160,7 +161,11 @@ func eraseSubject(c erasureCall) runtime.Value {
 
 // erasureStatus implements concordat.erasure.status(subject).
 func erasureStatus(c erasureCall) runtime.Value {
-	i, status := c.it.iso, c.session.Status(c.subject)
+	status, err := c.session.Status(c.subject)
+	if err != nil {
+		return c.throw(err)
+	}
+	i := c.it.iso
 	b := buildObject(i)
 	b.set(nameErasureState, i.String(string(status.State)))
 	if !status.Transaction.IsZero() {
@@ -172,7 +177,12 @@ func erasureStatus(c erasureCall) runtime.Value {
 	if status.State == erasure.Complete {
 		b.set(nameCompletedAt, runtime.Int64(status.CompletedAt))
 	}
-	return b.obj
+	// Code that compares or prints a status sees the same as in 0.5.0, unless that would mislead.
+	flags := int32(runtime.Plain)
+	if !status.HasKey || status.State == erasure.None {
+		flags &^= runtime.Enumerable
+	}
+	return completeOrFree(i, b.obj, i.Define(b.obj, nameHasKey, runtime.Bool(status.HasKey), flags))
 }
 
 // subjectIDBuffer implements concordat.erasure.subjectId(subject).

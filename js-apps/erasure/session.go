@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 
 	"concordat/ledger"
 	"concordat/ledger/keyring"
@@ -17,13 +18,8 @@ import (
 	"concordat/ledger/refusal"
 )
 
-const (
-	// MaxErasures is how many subjects a service can erase. Each erasure makes the keyring larger,
-	// which every node has in its memory and writes as one file.
-	MaxErasures = 100_000
-	// MaxSubjectSize bounds the name of a subject, in bytes.
-	MaxSubjectSize = 1024
-)
+// MaxSubjectSize bounds the name of a subject, in bytes.
+const MaxSubjectSize = 1024
 
 // Errors that the application or the members must mend. A call may also fail with
 // refusal.ErrNoKeyring, after which the client can try again.
@@ -32,15 +28,16 @@ var (
 	ErrSubject   = fmt.Errorf("the name of a subject must have 1 to %d bytes", MaxSubjectSize)
 	ErrNotSealed = errors.New("the bytes were not sealed by a transaction of this service, or were changed")
 	ErrReadOnly  = errors.New("a read-only call can neither erase a subject nor seal for a new one: use an endpoint that writes")
-	ErrLimit     = fmt.Errorf("the service has erased %d subjects, which is its limit: move the remaining data to a new service", MaxErasures)
-	ErrFull      = errors.New("the keyring is too large for further subjects: move the data to a new service")
+	ErrFull      = fmt.Errorf("%d subjects have a key, which is the limit: erase some before you add others", MaxSubjects)
 )
 
 // Keys are what a node needs to seal and open. The ring has at least all leaves that no committed
-// transaction has punctured. The fields never change: another ring needs new Keys.
+// transaction has punctured. The keys never change: another ring needs new Keys.
 type Keys struct {
 	Ring    *keyring.Ring
 	NameKey keyring.Secret
+	// Census is replaced in each round of the node.
+	Census atomic.Pointer[Census]
 
 	seeds seedCache
 }
@@ -115,11 +112,10 @@ func (s *Session) Seal(id SubjectID, value []byte) ([]byte, error) {
 	if err := s.loadKeys(); err != nil {
 		return nil, err
 	}
-	row := s.readSubject(id)
-	key, ok := s.keyOf(id, row)
+	key, ok := s.keyOf(id, s.readSubject(id))
 	if !ok {
 		var err error
-		if key, err = s.addSubject(id, row); err != nil {
+		if key, err = s.addSubject(id); err != nil {
 			return nil, err
 		}
 	}

@@ -132,39 +132,65 @@ func TestRefusals(t *testing.T) {
 	seal(t, s, ann, "")
 	fixture.Fails(t, fixture.Err(s.Seal(bob, nil)), ErrReadOnly)
 	fixture.Fails(t, fixture.Err(s.Erase(ann)), ErrReadOnly)
+}
 
-	s.ReadOnly = false
-	last := seal(t, s, bob, "stays")
-	Puncture{Erasures: MaxErasures - 1}.append(s.Tx, nil)
+func TestAtTheLimitOnlyNewSubjectsAreRefused(t *testing.T) {
+	n := newTestNode()
+	s := n.begin()
+	n.keys.Census.Store(&Census{Subjects: MaxSubjects - 1})
+	seal(t, s, ann, "")
+	fixture.Fails(t, fixture.Err(s.Seal(bob, nil)), ErrFull)
+	seal(t, s, ann, "")
+	Puncture{Erasures: 1e9}.append(s.Tx, nil)
 	fixture.Returns(s.Erase(ann))(t, true)
-	fixture.Fails(t, fixture.Err(s.Erase(bob)), ErrLimit)
-	fixture.Equal(t, open(s, last), "stays")
+	next := TakeCensus(s.Tx, 0)
+	next.Subjects = MaxSubjects - 1
+	n.keys.Census.Store(next)
+	seal(t, s, bob, "")
+}
+
+// Each subject is alone in its subtree then, and each stripe has one unused subtree of each height.
+func TestTheLargestRingFitsIntoAFile(t *testing.T) {
+	size := func(subjects uint64) int {
+		gaps := keyring.Spans{{From: 2 * subjects, To: keyring.Leaves}}
+		for leaf := range subjects {
+			gaps = gaps.Union(keyring.Span{From: 2 * leaf, To: 2*leaf + 1})
+		}
+		file := keyring.File{Ring: keyring.NewRing(keyring.Secret{}).Puncture(gaps)}
+		return len(file.Seal(keyring.Secret{}))
+	}
+	largest := size(0) + (size(100)-size(99))*(MaxSubjects+stripes*(epochBits+counterBits))
+	fixture.Equal(t, largest < keyring.MaxFileSize, true, largest)
 }
 
 func TestStatusSaysNoMoreThanIsTrue(t *testing.T) {
+	status := func(s *Session, id SubjectID) Status { return fixture.Must(s.Status(id))(t) }
 	n := newTestNode()
 	s := n.begin()
 	seal(t, s, ann, "")
 	seal(t, s, bob, "")
 	s = n.apply(s)
-	fixture.Equal(t, s.Status(ann), Status{State: None})
+	fixture.Equal(t, status(s, ann), Status{State: None, HasKey: true})
 	fixture.Returns(s.Erase(bob))(t, true)
 	undone := n.apply(s)
 	n.Rollback(1)
 
 	s = n.begin()
 	fixture.Returns(s.Erase(ann))(t, true)
-	fixture.Equal(t, s.Status(ann), Status{State: Pending, ErasedAt: 5000})
+	fixture.Equal(t, status(s, ann), Status{State: Pending, ErasedAt: 5000})
 	s = n.apply(s)
-	fixture.Equal(t, s.Status(ann).State, Pending)
+	fixture.Equal(t, status(s, ann).State, Pending)
 	n.Commit(2)
-	fixture.Equal(t, undone.Status(bob).State, Pending, "another transaction has its seqno")
+	fixture.Equal(t, status(undone, bob).State, Pending, "another transaction has its seqno")
 	want := Status{State: Committed, ErasedAt: 5000, Transaction: ledger.TxID{View: 2, Seqno: 2}}
 	RecordCompletion(s.Tx, keyring.ReadGeneration(s.Tx)-1, 6000)
-	fixture.Equal(t, s.Status(ann), want)
+	fixture.Equal(t, status(s, ann), want)
 	RecordCompletion(s.Tx, keyring.ReadGeneration(s.Tx), 7000)
 	want.State, want.CompletedAt = Complete, 7000
-	fixture.Equal(t, s.Status(ann), want)
+	fixture.Equal(t, status(s, ann), want)
+	seal(t, s, ann, "")
+	want.HasKey = true
+	fixture.Equal(t, status(s, ann), want)
 }
 
 func FuzzOpen(f *testing.F) {

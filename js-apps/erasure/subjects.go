@@ -18,9 +18,6 @@ const (
 	subjectRowSize = 8 + 8 + saltSize
 	// noLeaf is never given to a subject.
 	noLeaf keyring.Leaf = 0
-	// maxSeeds is the size of a ring from which on no subject is added. Elections enlarge a ring
-	// too, and MaxErasures must still fit into keyring.MaxFileSize.
-	maxSeeds = 2_000_000
 )
 
 type subjectRow struct {
@@ -45,18 +42,31 @@ func (r subjectRow) write(tx *kv.Tx, id SubjectID) {
 	tx.Map(SubjectsTable).Put(id[:], append(row, r.salt[:]...))
 }
 
-// addSubject gives a subject the next leaf of its stripe.
-func (s *Session) addSubject(id SubjectID, row subjectRow) (subjectKey, error) {
-	switch {
-	case s.ReadOnly:
-		return subjectKey{}, ErrReadOnly
-	case s.keys.Ring.Len() >= maxSeeds:
-		return subjectKey{}, ErrFull
+// readCurrent returns the row of a subject as it would be if each erasure had written it. A
+// recovery erases by the leaf alone, and writes no subject's row.
+func (s *Session) readCurrent(id SubjectID) subjectRow {
+	row := s.readSubject(id)
+	if _, hasKey := s.keyOf(id, row); !hasKey && row.leaf != noLeaf {
+		if generation := findEraPuncture(s.Tx, row.leaf); generation != 0 {
+			return subjectRow{erasure: generation}
+		}
 	}
+	return row
+}
+
+// addSubject gives a subject the next leaf of its stripe.
+func (s *Session) addSubject(id SubjectID) (subjectKey, error) {
+	if s.ReadOnly {
+		return subjectKey{}, ErrReadOnly
+	}
+	row := s.readCurrent(id)
 	if _, err := io.ReadFull(s.Random, row.salt[:]); err != nil {
 		return subjectKey{}, err
 	}
 	stripe := s.currentStripe(id)
+	if !s.keys.Census.Load().admits(stripe) {
+		return subjectKey{}, ErrFull
+	}
 	row.leaf = stripe.next
 	key, ok := s.keyOf(id, row)
 	if !ok { // the transaction sees a state from before the puncture of this leaf
@@ -90,14 +100,11 @@ func (s *Session) Erase(id SubjectID) (bool, error) {
 		return false, ErrReadOnly
 	}
 	s.currentStripe(id)
-	row := s.readSubject(id)
+	row := s.readCurrent(id)
 	if row.leaf == noLeaf {
 		return false, nil
 	}
 	p := NewestPuncture(s.Tx)
-	if p.Erasures >= MaxErasures {
-		return false, ErrLimit
-	}
 	now, err := s.Now()
 	if err != nil {
 		return false, err
@@ -128,11 +135,25 @@ type Status struct {
 	Transaction ledger.TxID
 	// CompletedAt is 0 unless the state is Complete.
 	CompletedAt int64
+	// HasKey says whether the subject has a key now. After an erasure, that is a new one.
+	HasKey bool
 }
 
 // Status returns how far the last erasure of a subject has come, also if it has a new key since.
-func (s *Session) Status(id SubjectID) Status {
-	generation := s.readSubject(id).erasure
+func (s *Session) Status(id SubjectID) (Status, error) {
+	if err := s.loadKeys(); err != nil {
+		return Status{}, err
+	}
+	row := s.readCurrent(id)
+	status := s.statusOf(row.erasure)
+	if _, status.HasKey = s.keyOf(id, row); !status.HasKey && row.leaf != noLeaf {
+		s.lacksKeyring = true // the ring has an erasure that this state has yet to get
+		return Status{}, refusal.ErrNoKeyring
+	}
+	return status, nil
+}
+
+func (s *Session) statusOf(generation uint64) Status {
 	if generation == 0 {
 		return Status{State: None}
 	}

@@ -103,6 +103,21 @@ func Verify(file []byte) (Name, error) {
 	return name, err
 }
 
+// TempSuffix follows the name of a file while that is written.
+const TempSuffix = ".tmp"
+
+// LegacyTempName is the name under which nodes of 0.5.0 write each file.
+const LegacyTempName = "keyring.tmp"
+
+// HeaderSize is how many bytes NameInHeader needs.
+const HeaderSize = len(magic) + maxNameSize + 1
+
+// NameInHeader returns the name with which a file begins. It is not verified.
+func NameInHeader(header []byte) (Name, bool) {
+	line, _, _ := bytes.Cut(bytes.TrimPrefix(header, []byte(magic)), []byte("\n"))
+	return ParseName(string(line))
+}
+
 // verify also returns the IV and the ciphertext.
 func verify(file []byte) (Name, []byte, error) {
 	rest, hasMagic := bytes.CutPrefix(file, []byte(magic))

@@ -26,6 +26,9 @@ func (n Name) String() string {
 	return fmt.Sprintf("keyring_%s_%d_%d_%d_%d", n.ID, n.Era, n.Generation, n.Time, n.Grace)
 }
 
+// MaxGeneration is the last one that a name can have.
+const MaxGeneration = 999_999_999_999
+
 var namePattern = regexp.MustCompile(
 	`^keyring_([0-9a-f]{32})_(\d{1,12})_(\d{1,12})_(\d{1,12})_(\d{1,9})$`)
 

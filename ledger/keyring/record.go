@@ -3,7 +3,9 @@ package keyring
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 
 	"concordat/ledger/kv"
 	"concordat/ledger/txtime"
@@ -27,6 +29,9 @@ type Record struct {
 	// Ready: a quorum of the nodes has stored the keyring. Before that nothing is sealed under it,
 	// so no recovery needs it.
 	Ready bool `json:"ready"`
+	// Replaces has the ids of the service's last keyrings before this one, with blanks between
+	// them.
+	Replaces string `json:"replaces,omitempty"`
 	// Service is the id of the key of the service that began the era.
 	Service string `json:"service"`
 }
@@ -34,9 +39,21 @@ type Record struct {
 // LossID is the text by which members accept the loss of this keyring. It is valid for one era.
 func (r Record) LossID() string { return fmt.Sprintf("%s_%d", r.ID, r.Era) }
 
-// Fits reports whether a recovery of this record's ledger can use a file. One of a later era is of
-// a service that the ledger has not become, and may lack its keys.
-func (r Record) Fits(file Name) bool { return file.ID == r.ID && file.Era <= r.Era }
+// Fits reports whether a recovery of this record's ledger can use a file, of whichever era.
+func (r Record) Fits(file Name) bool { return file.ID == r.ID }
+
+// Owns reports whether a file is the service's own. No program removes any other.
+func (r Record) Owns(file Name) bool {
+	return r.Fits(file) || slices.Contains(strings.Fields(r.Replaces), file.ID)
+}
+
+// WithID returns the record of a new keyring that takes the place of this one.
+func (r Record) WithID(id string) Record {
+	const maxReplaced = 16
+	ids := strings.Fields(r.ID + " " + r.Replaces)
+	r.ID, r.Ready, r.Replaces = id, false, strings.Join(ids[:min(len(ids), maxReplaced)], " ")
+	return r
+}
 
 // ParseRecord reads the row of RecordKey. It returns false if that is no record.
 func ParseRecord(row []byte) (r Record, ok bool) {

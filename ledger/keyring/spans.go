@@ -22,10 +22,16 @@ type Spans []Span
 
 // Union returns the set with more spans, which may come in any order.
 func (s Spans) Union(more ...Span) Spans {
-	all := slices.Concat(s, more)
-	slices.SortFunc(all, func(a, b Span) int { return cmp.Compare(a.From, b.From) })
-	union := all[:0]
-	for _, span := range all {
+	more = slices.Clone(more)
+	slices.SortFunc(more, func(a, b Span) int { return cmp.Compare(a.From, b.From) })
+	union := slices.Grow(Spans(nil), len(s)+len(more))
+	for len(s)+len(more) > 0 {
+		var span Span
+		if len(more) == 0 || len(s) > 0 && s[0].From <= more[0].From {
+			span, s = s[0], s[1:]
+		} else {
+			span, more = more[0], more[1:]
+		}
 		switch last := len(union) - 1; {
 		case span.From >= span.To:
 		case last >= 0 && span.From <= union[last].To:

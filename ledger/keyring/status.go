@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
+	"unicode"
 )
 
 const (
@@ -46,6 +48,16 @@ func ParseReport(payload []byte) (r Report, err error) {
 	return r, nil
 }
 
+// ValidateLabel checks the name that an organisation gives one of its backups.
+func ValidateLabel(label string) error {
+	const maxSize = 64
+	isHidden := func(r rune) bool { return !unicode.IsPrint(r) || r == unicode.ReplacementChar }
+	if label == "" || len(label) > maxSize || strings.ContainsFunc(label, isHidden) {
+		return fmt.Errorf("the label of a backup has 1 to %d bytes of printable text", maxSize)
+	}
+	return nil
+}
+
 // Status is the response of GET /node/keyring. While a recovery has not read the private ledger, it
 // has only Enabled, Record, Generation, Current and Nodes.
 type Status struct {
@@ -57,9 +69,16 @@ type Status struct {
 	Current    *Name  `json:"current,omitempty"`
 	Generation uint64 `json:"generation"`
 	// Erasures counts the erased subjects, and Completed those whose keys all have dropped.
-	Erasures    uint64 `json:"erasures"`
-	Completed   uint64 `json:"completed"`
+	Erasures  uint64 `json:"erasures"`
+	Completed uint64 `json:"completed"`
+	// MaxErasures is a limit that a service can reach only on nodes of 0.5.0.
 	MaxErasures uint64 `json:"max_erasures"`
+	// ErasedByRecoveries counts those of Erasures whose keys were missing in a recovery.
+	ErasedByRecoveries uint64 `json:"erased_by_recoveries,omitempty"`
+	// Subjects counts those that have a key, in whole thousands. No new one gets a key beyond
+	// MaxSubjects.
+	Subjects    uint64 `json:"subjects"`
+	MaxSubjects uint64 `json:"max_subjects"`
 	// Nodes are the trusted nodes, and Members the members who must report.
 	Nodes   []NodeStatus   `json:"nodes,omitempty"`
 	Members []MemberStatus `json:"members,omitempty"`
@@ -77,9 +96,14 @@ type NodeStatus struct {
 	// Files are the verified files on its disk, and Damaged the others.
 	Files   []Name `json:"files,omitempty"`
 	Damaged []Name `json:"damaged,omitempty"`
+	// Foreign are the files of other services in its folder.
+	Foreign []Name `json:"foreign,omitempty"`
 	// DiskError: the node cannot read, write or remove its files, or their folder hangs.
 	DiskError bool `json:"disk_error,omitempty"`
-	// BackupFiles are those that backups have reported to the node.
+	// UnsignedReportAt is when a backup last reported without an organisation's key, in seconds
+	// since 1970.
+	UnsignedReportAt int64 `json:"unsigned_report_at,omitempty"`
+	// BackupFiles repeats the files of the members' backups, for nodes and tools of 0.5.0.
 	BackupFiles []Name `json:"backup_files,omitempty"`
 	// RetainsSince and BackupRetainsSince are as in MemberStatus.
 	RetainsSince       uint64 `json:"retains_since,omitempty"`
@@ -93,5 +117,14 @@ type MemberStatus struct {
 	Report *Report `json:"report,omitempty"`
 	// RetainsSince is the time of the oldest erasure whose key the organisation may still have, in
 	// seconds since 1970. It is 0 if there is none.
+	RetainsSince uint64         `json:"retains_since,omitempty"`
+	Backups      []BackupStatus `json:"backups,omitempty"`
+}
+
+// BackupStatus is what an organisation has reported of one backup.
+type BackupStatus struct {
+	Label string `json:"label"`
+	Files []Name `json:"files"`
+	// RetainsSince is as in MemberStatus, whose own leaves the backups out.
 	RetainsSince uint64 `json:"retains_since,omitempty"`
 }

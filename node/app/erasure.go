@@ -57,13 +57,13 @@ func (c *Ctx) Erase(subject string) (bool, error) {
 	return session.Erase(id)
 }
 
-// ErasureStatus returns how far the last erasure of a subject has come.
+// ErasureStatus returns how far the last erasure of a subject has come, and whether it has a key.
 func (c *Ctx) ErasureStatus(subject string) (ErasureStatus, error) {
 	session, id, err := findSubject(c, subject)
 	if err != nil {
 		return ErasureStatus{}, err
 	}
-	return session.Status(id), nil
+	return session.Status(id)
 }
 
 // SubjectID returns the 16 bytes that stand for a subject in the keys of tables. They never change.

@@ -50,7 +50,8 @@ func (c *Client) ReportKeyring(ctx context.Context, memberID string,
 }
 
 // ReportBackupKeyring tells one node which files of the keyring a backup retains. backupID has up
-// to 64 characters, and is the same in each report about that backup.
+// to 64 characters, and is the same in each report about that backup. The report counts only
+// if the client has the identity of a member or of its follower.
 func (c *Client) ReportBackupKeyring(ctx context.Context, backupID string, r keyring.Report) error {
 	path := "/node/keyring_files:report?backup=" + url.QueryEscape(backupID)
 	a, err := c.Do(ctx, http.MethodPost, path,

@@ -318,7 +318,8 @@ func (s *Set) buildActors(c *Config, application frontend.Actor) []frontend.Acto
 			Node: c.Node, Version: c.Version, Snapshots: c.Files.Snapshots, TokenKeys: s.TokenKeys,
 			Ledger: c.LedgerMetrics, Scripts: &s.scripts, Proposals: s.proposals.CountOpen,
 			Budget: c.Frontend.Budget, Scheduler: s.Scheduler, Log: c.Log,
-			Keyring: c.Keyring.LocalStatus, Conditions: c.Frontend.Conditions,
+			Keyring: c.Keyring.LocalStatus, Subjects: c.Keyring.Subjects,
+			Conditions: c.Frontend.Conditions,
 		}).ServeMetrics,
 		History: s.recorder.ServeHistory, Time: s.Scheduler.ServeReport,
 	}

@@ -1,118 +1,95 @@
-// backups.go remembers which files backups have reported to this node. The reports are stored
-// beside the keyring: a restart would otherwise complete erasures whose keys a backup still has.
+// backups.go has the part of an organisation's report that is about its backups.
 
 package keyrings
 
 import (
+	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"slices"
-	"sync"
-	"unicode/utf8"
 
+	"concordat/governance/organisation"
+	"concordat/governance/tables"
 	"concordat/ledger/keyring"
+	"concordat/ledger/kv"
 )
 
 const (
-	maxBackups      = 16
-	maxBackupIDSize = 64
-
-	backupsFile        = "backups.json"
-	maxBackupsFileSize = 256 << 10
+	// backupsTable has the filesByLabel of each member. A primary of 0.5.0 would drop them from
+	// the rows of reportsTable.
+	backupsTable = "ccf.internal.concordat.keyring_backups"
+	maxBackups   = 16
 )
 
-var errBackupsDamaged = errors.New(backupsFile + " in keyring.directory is damaged: delete it, and run each backup again")
+type filesByLabel map[string][]keyring.Name
 
-// filesByBackup has the files that each backup has reported.
-type filesByBackup map[string][]keyring.Name
-
-func (f filesByBackup) equal(other filesByBackup) bool {
-	return maps.EqualFunc(f, other, slices.Equal)
-}
-
-// backupReports is shared by requests and Run. Its lock is never held while the disk works.
-type backupReports struct {
-	sync.Mutex
-	files filesByBackup // nil until Run has read the stored reports
-
-	stored filesByBackup // belongs to Run
-}
-
-// ObserveBackup takes a backup's word for its files. A report without files withdraws the last. The
-// next round stores the result.
-func (k *Keeper) ObserveBackup(id string, payload []byte) error {
+// RecordBackup stores which files a member's backup has. A report without files withdraws the last.
+// The result says whether the member had reported under this label.
+func RecordBackup(tx *kv.Tx, memberID, label string, payload []byte) (wasKnown bool, err error) {
 	report, err := keyring.ParseReport(payload)
-	if err != nil {
-		return err
+	if err == nil {
+		err = keyring.ValidateLabel(label)
 	}
-	b := &k.backups
-	b.Lock()
-	defer b.Unlock()
-	switch {
-	case id == "" || len(id) > maxBackupIDSize || !utf8.ValidString(id):
-		return fmt.Errorf("the id of a backup has 1 to %d bytes of UTF-8", maxBackupIDSize)
-	case b.files == nil:
-		return errors.New("the node has not read its folder of the keyring: if that lasts, read its log")
+	if err != nil {
+		return false, err
+	}
+	backups := readBackups(tx, memberID)
+	switch _, wasKnown = backups[label]; {
 	case len(report.Files) == 0:
-		delete(b.files, id)
-	case b.files[id] == nil && len(b.files) >= maxBackups:
-		return fmt.Errorf("%d other backups have reported to this node: use another node", maxBackups)
+		delete(backups, label)
+	case !wasKnown && len(backups) >= maxBackups:
+		return false, fmt.Errorf("the organisation has %d other backups: retire one", maxBackups)
 	default:
-		b.files[id] = report.Files
+		backups[label] = report.Files
 	}
-	return nil
+	row, _ := json.Marshal(backups) // texts cannot fail
+	if last, _ := tx.Map(backupsTable).Get([]byte(memberID)); !bytes.Equal(last, row) {
+		tx.Map(backupsTable).Put([]byte(memberID), row)
+	}
+	return wasKnown, nil
 }
 
-func (b *backupReports) snapshot() filesByBackup {
-	b.Lock()
-	defer b.Unlock()
-	return maps.Clone(b.files)
+// readBackups returns those of a member. Until it reports one, it has those of its earlier keys.
+func readBackups(tx *kv.Tx, memberID string) filesByLabel {
+	backups := filesByLabel{}
+	ids := []string{memberID}
+	for i := 0; i < len(ids); i++ {
+		if row, ok := tx.Map(backupsTable).Get([]byte(ids[i])); ok {
+			_ = json.Unmarshal(row, &backups) // RecordBackup has written it
+			continue
+		}
+		tables.FormerMembers.EachReadable(tx, func(id string, former organisation.Former) {
+			if former.Successor == ids[i] && !slices.Contains(ids, id) {
+				ids = append(ids, id)
+			}
+		})
+	}
+	return backups
 }
 
-func (b *backupReports) list() []keyring.Name {
-	return keyring.Listed(slices.Concat(slices.Collect(maps.Values(b.snapshot()))...))
+func (f filesByLabel) list() (backups []keyring.BackupStatus) {
+	for _, label := range slices.Sorted(maps.Keys(f)) {
+		backups = append(backups, keyring.BackupStatus{Label: label, Files: f[label]})
+	}
+	return backups
 }
 
-// sync reads the stored reports once, and from then on stores them when they or their file
-// have changed.
-func (b *backupReports) sync(f *folder) error {
-	files := b.snapshot()
-	if files == nil {
-		return b.load(f)
+// backupFiles returns the files of all backups of some members.
+func backupFiles(members []keyring.MemberStatus) (files []keyring.Name) {
+	for _, member := range members {
+		for _, backup := range member.Backups {
+			files = append(files, backup.Files...)
+		}
 	}
-	if found, err := f.readBackups(); err == nil && files.equal(found) && files.equal(b.stored) {
-		return nil
-	}
-	text, _ := json.Marshal(files) // texts cannot fail
-	if err := f.write(backupsFile, text); err != nil {
-		return fmt.Errorf("keyring.directory cannot be written: %w", err)
-	}
-	b.stored = files
-	return nil
+	return files
 }
 
-func (b *backupReports) load(f *folder) error {
-	files, err := f.readBackups()
-	if err != nil {
-		return err
+// ObserveUnsignedBackup notes a report without an organisation's key, which only people act on.
+func (k *Keeper) ObserveUnsignedBackup(payload []byte) error {
+	report, err := keyring.ParseReport(payload)
+	if len(report.Files) > 0 {
+		k.unsignedReportAt.Store(k.cfg.Now().Unix())
 	}
-	b.Lock()
-	defer b.Unlock()
-	b.files, b.stored = files, maps.Clone(files)
-	return nil
-}
-
-func (f *folder) readBackups() (filesByBackup, error) {
-	files := filesByBackup{}
-	switch text, err := f.readBounded(backupsFile, maxBackupsFileSize); {
-	case errors.Is(err, fs.ErrNotExist):
-	case err != nil && !errors.Is(err, keyring.ErrDamaged):
-		return nil, fmt.Errorf("a file in keyring.directory cannot be read: %w", err)
-	case json.Unmarshal(text, &files) != nil || files == nil || len(files) > maxBackups:
-		return nil, errBackupsDamaged
-	}
-	return files, nil
+	return err
 }

@@ -1,6 +1,8 @@
 package keyrings
 
 import (
+	"slices"
+
 	"concordat/governance/tables"
 	"concordat/js-apps/erasure"
 	"concordat/ledger/keyring"
@@ -39,9 +41,14 @@ type committedState struct {
 	generation uint64
 	millis     uint64 // the time of that generation
 	punctured  keyring.Spans
+	// census is of the newest state. It is nil while the rest has yet to reach the commit.
+	census *erasure.Census
 }
 
-// advance returns the present state, and the leaves that were punctured since c.
+// generationsPerStep bounds the memory of the transaction that reads them.
+const generationsPerStep = 50_000
+
+// advance returns a later state, and the leaves that were punctured since c.
 func (c committedState) advance(l Ledger) (next committedState, leaves keyring.Spans, err error) {
 	committed := l.Committed().Seqno // before Begin, so that tx has the final rows up to there
 	tx := l.Begin()
@@ -53,8 +60,10 @@ func (c committedState) advance(l Ledger) (next committedState, leaves keyring.S
 	c.record, _ = keyring.ReadRecord(tx)
 	c.secrets = readSecrets(tx)
 	var spans []keyring.Span
-	for {
+	c.census = nil
+	for range generationsPerStep {
 		if seqno, ok := erasure.PunctureSeqno(tx, c.generation+1); !ok || seqno > committed {
+			c.census = c.takeCensus(tx, spans)
 			break
 		}
 		c.generation++
@@ -67,6 +76,21 @@ func (c committedState) advance(l Ledger) (next committedState, leaves keyring.S
 	return c, leaves.Union(spans...), tx.Err()
 }
 
+// takeCensus counts the subjects of tx, in which some further leaves are punctured.
+func (c *committedState) takeCensus(tx *kv.Tx, further []keyring.Span) *erasure.Census {
+	further = slices.Clip(further)
+	for g := keyring.ReadGeneration(tx); g > c.generation; g-- {
+		further = append(further, erasure.PuncturedLeaves(tx, g)...)
+	}
+	added := keyring.Spans(nil).Union(further...).Without(c.punctured)
+	return erasure.TakeCensus(tx, c.punctured.Count()+added.Count())
+}
+
+// unneededLeaves returns those that no subject has.
+func (c *committedState) unneededLeaves(tx *kv.Tx) keyring.Spans {
+	return c.punctured.Union(erasure.UnusedLeaves(tx)...)
+}
+
 // fileName rounds the time up, so that no grace period ends early.
 func (c *committedState) fileName() keyring.Name {
 	return keyring.Name{
@@ -77,7 +101,7 @@ func (c *committedState) fileName() keyring.Name {
 
 // isBehind reports whether a file may have erasures that the ledger lacks.
 func (c *committedState) isBehind(file keyring.Name) bool {
-	return isLaterInEra(file, c.fileName())
+	return c.record.Fits(file) && file.Compare(c.fileName()) > 0
 }
 
 func isLaterInEra(file, other keyring.Name) bool {

@@ -1,13 +1,9 @@
 package keyrings
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
-	"errors"
 	"io"
-	"slices"
-	"strconv"
 	"time"
 
 	"concordat/governance/tables"
@@ -17,9 +13,6 @@ import (
 )
 
 const (
-	// gatherTimeout is how long a new era waits for a file with more erasures than the best one so
-	// far. A silent node may have it, or an operator may still be copying it.
-	gatherTimeout = 15 * time.Second
 	// maxClockEra keeps a wrong clock from using up the epochs of leaves. It is in the year 2242.
 	maxClockEra = 1 << 33
 	// maxClockLag is by how many seconds a right clock may be behind the last era.
@@ -27,17 +20,6 @@ const (
 	// blindEraStep is the least by which an era grows without a right clock. It is more than the
 	// views that a recovery loses.
 	blindEraStep = 1 << 16
-)
-
-// endedEras has the last generation of each earlier era of this ledger.
-var endedEras = tables.Rows[uint64]{Name: "ccf.internal.concordat.keyring_eras"}
-
-func eraKey(era uint64) string { return strconv.FormatUint(era, 10) }
-
-var (
-	errIncomplete = errors.New("a trusted node has not shown its keyring: start it, mend its keyring.directory, or have members remove it")
-	errNotSent    = errors.New("a node lists a file of the keyring that the service needs, but does not send it: copy its newest file into this node's keyring.directory, or stop that node to go on without it")
-	errGathering  = errors.New("a file of the keyring fits, and the service waits some seconds for a newer one")
 )
 
 // nextEra returns an era beyond the views that a recovery has lost with the ledger's end, and one
@@ -73,10 +55,9 @@ func (k *Keeper) beginEra(ctx context.Context, service string, acceptsLoss bool)
 			if file, err = k.drawKeyring(tx); err != nil {
 				return err
 			}
-			record.ID, record.Ready = file.Name.ID, false
+			record = record.WithID(file.Name.ID)
 		}
 		k.search.proposed = file
-		err = endedEras.Put(tx, eraKey(k.committed.record.Era), keyring.ReadGeneration(tx))
 		punctured := file.Ring.Punctured()
 		record.Era = max(nextEra(record.Era, now, service),
 			erasure.EraAfter(punctured, k.roundView))
@@ -85,49 +66,15 @@ func (k *Keeper) beginEra(ctx context.Context, service string, acceptsLoss bool)
 		if !record.Ready { // no leaf that was given has its key in a new tree
 			punctured = keyring.Spans{{To: keyring.Leaves}}.Without(erasure.UnusedLeaves(tx))
 		}
-		punctured = punctured.Union(erasure.MoveStripes(tx, record.Era, k.roundView)...)
-		erasure.AppendPuncture(tx, uint64(now.UnixMilli()),
-			punctured.Without(k.committed.punctured))
-		return err
-	})
-}
-
-// chooseFile returns the file with which an era begins. It returns nil if members have accepted a
-// loss and no file is left.
-func (k *Keeper) chooseFile(ctx context.Context, nodes []keyring.NodeStatus,
-	acceptsLoss bool) (*keyring.File, error) {
-	tx := k.cfg.Ledger().Begin()
-	unneeded, trusted := k.committed.punctured.Union(erasure.UnusedLeaves(tx)...), trustedNodes(tx)
-	tx.Release()
-	offers := k.listOffers(nodes)
-	file, missed := k.findFile(ctx, offers, unneeded)
-	isIncomplete := false
-	for _, id := range trusted {
-		i := slices.IndexFunc(nodes, func(n keyring.NodeStatus) bool { return n.NodeID == id })
-		isIncomplete = isIncomplete || i < 0 || nodes[i].Silent || nodes[i].DiskError ||
-			nodes[i].Loaded && file == nil ||
-			file != nil && slices.ContainsFunc(nodes[i].Damaged, k.committed.isBehind)
-	}
-	switch {
-	case file == nil && len(missed) > 0, slices.ContainsFunc(missed, k.committed.isBehind):
-		return nil, errNotSent
-	case file != nil:
-		if (isIncomplete || k.search.wasLost) &&
-			k.search.timeSinceFound(file.Name, k.cfg.Now()) < gatherTimeout {
-			return nil, errGathering
+		erased := punctured.Without(k.committed.unneededLeaves(tx)).Count()
+		if erased > 0 {
+			k.cfg.Log.Warn("the keyring lacks keys of the recovered ledger, whose subjects are erased now", "subjects", erased)
 		}
-		return file, nil
-	case isIncomplete:
-		return nil, errIncomplete
-	case !acceptsLoss:
-		k.search.wasLost = true
-		return nil, errLost
-	case len(offers) == 0:
-		return nil, nil
-	}
-	lostKeys := func(o offer) uint64 { return k.search.unfit[o.name].Without(unneeded).Count() }
-	return k.openOffer(ctx, slices.MinFunc(offers,
-		func(a, b offer) int { return cmp.Compare(lostKeys(a), lostKeys(b)) }))
+		punctured = punctured.Union(erasure.MoveStripes(tx, record.Era, k.roundView)...)
+		erasure.EndEra(tx, k.committed.record.Era, uint64(now.UnixMilli()),
+			punctured.Without(k.committed.punctured), erased)
+		return nil
+	})
 }
 
 // drawKeyring makes a new tree, and writes its file key. The key of names is drawn only once, since

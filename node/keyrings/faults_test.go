@@ -2,8 +2,8 @@ package keyrings
 
 import (
 	"context"
+	"errors"
 	"io/fs"
-	"strings"
 	"testing"
 	"time"
 
@@ -225,7 +225,7 @@ func TestWithAClockThatIsBehindAFileOfAnotherBranchCompletesNothing(t *testing.T
 
 // The tests below show limits that the docs state.
 
-func TestAFileWithAnUndoneErasureIsNotEnough(t *testing.T) {
+func TestAFileWithAnUndoneErasureErasesAgain(t *testing.T) {
 	w := newEnabledWorld(t)
 	first, ann := w.currentFile(), w.seal("ann")
 	short := w.log
@@ -236,8 +236,7 @@ func TestAFileWithAnUndoneErasureIsNotEnough(t *testing.T) {
 	w.settle()
 	w.recover(w.log, diskWith(undone))
 	w.outwait()
-	fixture.Equal(t, w.status().Record.Fits(undone.name), true)
-	w.expect(ann, unavailable)
+	w.expect(ann, erased)
 }
 
 func TestALaggingNodeTakesANewSubjectForErased(t *testing.T) {
@@ -264,66 +263,55 @@ func TestAClockThatWasAheadInARecoveryDelaysTheExpiry(t *testing.T) {
 	fixture.Equal(t, len(keyring.Expired(files, w.now.Add(25*time.Hour))), 1)
 }
 
-// newWorldWithBackup has an erasure that only a backup of node 2 holds up.
-func newWorldWithBackup(t *testing.T) *world {
+func TestOnlyItsOrganisationWithdrawsABackup(t *testing.T) {
 	w := newEnabledWorld(t)
 	older := w.currentFile().name
-	report := keyring.Report{Current: older, Files: []keyring.Name{older}}
-	fixture.Check(t, w.nodes[2].ObserveBackup("s3", report.Marshal()))
+	w.reportBackup("bob", older)
+	w.seal("ann")
+	w.erase("ann")
+	w.write(func(tx *kv.Tx) { // Bob has got new keys twice
+		tables.Members.Delete(tx, "bob")
+		fixture.Check(t, errors.Join(
+			tables.FormerMembers.Put(tx, "bob", organisation.Former{Successor: "bob2"}),
+			tables.FormerMembers.Put(tx, "bob2", organisation.Former{Successor: "bob3"}),
+			tables.Members.Put(tx, "bob3", tables.MemberInfo{Status: tables.MemberActive})))
+	})
+	w.recover(w.log, diskWith(w.currentFile()))
+	w.settle()
+	w.report("alice")
+	w.report("bob3")
+	w.reportBackup("alice")
+	fixture.Equal(t, w.status().Completed, 0)
+	fixture.SlicesEqual(t, w.nodes[1].LocalStatus().BackupFiles, []keyring.Name{older})
+
+	unsigned := keyring.Report{Current: older, Files: []keyring.Name{older}}
+	fixture.Check(t, w.leader().ObserveUnsignedBackup(unsigned.Marshal()))
+	w.reportBackup("bob3")
+	fixture.Equal(t, w.status().Completed, 1)
+}
+
+func TestANodeRemovesOnlyTheFilesOfItsService(t *testing.T) {
+	w := newEnabledWorld(t)
+	replaced, foreign := w.currentFile(), foreignFile(1)
+	w.recover(w.log)
+	w.acceptLoss()
+	for i, f := range []sealedFile{replaced, foreign} {
+		n, damaged := w.nodes[i], f.name
+		damaged.Generation++
+		n.putFile(f)
+		n.putFile(sealedFile{damaged, nil})
+		n.disk.Put(testDir+"/"+keyring.LegacyTempName, f.content)
+		n.disk.Put(testDir+"/"+f.name.String()+keyring.TempSuffix, f.content)
+		w.settle()
+		fixture.Equal(t, len(fixture.Must(n.disk.List(testDir))(t)), 1+4*i)
+	}
+	fixture.Fails(t, w.nodes[1].lastErr, "another service")
 	w.seal("ann")
 	w.erase("ann")
 	w.settle()
 	w.report("alice")
-	w.report("bob")
-	return w
-}
-
-func TestABackupHoldsUpAnErasureAcrossAPowerCut(t *testing.T) {
-	w := newWorldWithBackup(t)
-	fixture.Check(t, w.nodes[2].disk.Remove(testDir+"/"+backupsFile))
-	w.settle() // the node writes the file again
-	w.restart(2, w.nodes[2].disk.SyncedOnly())
-	withdrawal := keyring.Report{Current: w.currentFile().name}.Marshal()
-	fixture.Fails(t, w.nodes[2].ObserveBackup("s3", withdrawal), "has not read its folder")
-	w.settle()
-	fixture.Equal(t, w.status().Completed, 0)
-
-	fixture.Check(t, w.nodes[2].ObserveBackup("s3", withdrawal))
-	w.nodes[2].round()
-	w.restart(2, w.nodes[2].disk.SyncedOnly())
-	w.settle()
+	w.report("bob", foreign.name)
 	fixture.Equal(t, w.status().Completed, 1)
-}
-
-// An operator who copies the folder of another node also brings that node's reports.
-func TestARunningNodeMendsItsReportsOfBackups(t *testing.T) {
-	for _, content := range []string{"{}", "torn"} {
-		w := newWorldWithBackup(t)
-		w.nodes[2].disk.Put(testDir+"/"+backupsFile, []byte(content))
-		w.settle()
-		w.restart(2, w.nodes[2].disk)
-		w.settle()
-		fixture.Equal(t, w.status().Completed, 0, content)
-		fixture.Equal(t, w.status().Nodes[2].DiskError, false, content)
-	}
-}
-
-func TestDamagedReportsOfBackupsCompleteNothing(t *testing.T) {
-	for _, content := range []string{
-		"", "null", `{"s3":["x"]}`, "{}" + strings.Repeat(" ", maxBackupsFileSize),
-	} {
-		w := newWorldWithBackup(t)
-		bob := w.seal("bob")
-		w.nodes[2].disk.Put(testDir+"/"+backupsFile, []byte(content))
-		w.restart(2, w.nodes[2].disk)
-		w.settle()
-		w.expect(bob, "bob")
-		fixture.Fails(t, w.nodes[2].lastErr, errBackupsDamaged)
-		fixture.Equal(t, w.status().Completed, 0)
-		fixture.Check(t, w.nodes[2].disk.Remove(testDir+"/"+backupsFile))
-		w.settle()
-		fixture.Equal(t, w.status().Completed, 1)
-	}
 }
 
 func TestANodeDoesNotAnswerForRenamedFiles(t *testing.T) {

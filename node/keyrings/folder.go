@@ -1,12 +1,13 @@
 package keyrings
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"path/filepath"
-	"slices"
+	"strings"
 	"time"
 
 	"concordat/ledger/base/atomicfile"
@@ -14,13 +15,8 @@ import (
 	"concordat/ledger/keyring"
 )
 
-const (
-	// tempName is that of a file while it is written. It is always the same, so that crashes leave
-	// no more than one behind.
-	tempName = "keyring.tmp"
-	// scrubsPerRewrite: a file is read again after so many times its rewriteInterval.
-	scrubsPerRewrite = 10
-)
+// scrubsPerRewrite: a file is read again after so many times its rewriteInterval.
+const scrubsPerRewrite = 10
 
 // folder has the files of the keyring on the node's disk. It is made with the first of them.
 type folder struct {
@@ -30,7 +26,10 @@ type folder struct {
 	// verified has the time at which each good file is read again.
 	verified map[keyring.Name]time.Time
 	damaged  []keyring.Name
-	hasTemp  bool
+	// foreign are the files of other services, which are neither read nor removed.
+	foreign []keyring.Name
+	// unfinished are the entries that a crash has left of this service's files.
+	unfinished []string
 	// durable is the file that this process wrote last. One that it only found may not be synced.
 	durable keyring.Name
 	// needsSync: a removal may not be durable yet.
@@ -41,31 +40,62 @@ func (f *folder) path(name string) string { return filepath.Join(f.dir, name) }
 
 // scan lists the folder, and verifies the files that are new, damaged or due. A file that cannot be
 // read is an error of the disk, since it may be whole and the last copy.
-func (f *folder) scan(now time.Time) (readErr error) {
+func (f *folder) scan(record keyring.Record, now time.Time) (readErr error) {
 	entries, err := f.fs.List(f.dir)
 	before := f.verified
 	f.verified, f.damaged = map[keyring.Name]time.Time{}, nil
-	f.hasTemp = slices.Contains(entries, tempName)
+	f.foreign, f.unfinished = nil, nil
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("keyring.directory cannot be listed: %w", err)
 	}
 	for _, entry := range entries {
-		name, ok := keyring.ParseName(entry)
-		if !ok {
-			continue
-		}
-		if now.Before(before[name]) {
+		switch name, ok := f.nameOf(entry); {
+		case !ok:
+		case !record.Owns(name):
+			f.foreign = append(f.foreign, name)
+		case entry != name.String():
+			f.unfinished = append(f.unfinished, entry)
+		case now.Before(before[name]):
 			f.verified[name] = before[name]
-		} else if file, err := f.read(name); err == nil {
-			f.markVerified(name, len(file), now)
-		} else {
-			f.damaged = append(f.damaged, name)
-			if !errors.Is(err, keyring.ErrDamaged) {
-				readErr = fmt.Errorf("a file in keyring.directory cannot be read: %w", err)
-			}
+		default:
+			readErr = cmp.Or(f.verify(name, now), readErr)
 		}
 	}
 	return readErr
+}
+
+// nameOf returns the file that an entry is, or was to become.
+func (f *folder) nameOf(entry string) (keyring.Name, bool) {
+	if entry != keyring.LegacyTempName {
+		return keyring.ParseName(strings.TrimSuffix(entry, keyring.TempSuffix))
+	}
+	in, err := f.fs.Open(f.path(entry))
+	if err != nil {
+		return keyring.Name{}, false
+	}
+	defer in.Close()
+	var header [keyring.HeaderSize]byte
+	n, _ := in.ReadAt(header[:], 0) // the file may be shorter
+	return keyring.NameInHeader(header[:n])
+}
+
+func (f *folder) verify(name keyring.Name, now time.Time) error {
+	file, err := f.read(name)
+	if err == nil {
+		f.markVerified(name, len(file), now)
+		return nil
+	}
+	if f.damaged = append(f.damaged, name); errors.Is(err, keyring.ErrDamaged) {
+		return nil
+	}
+	return fmt.Errorf("a file in keyring.directory cannot be read: %w", err)
+}
+
+func (f *folder) checkNoForeign() error {
+	if len(f.foreign) == 0 {
+		return nil
+	}
+	return fmt.Errorf("keyring.directory also has keyring_%s_* of another service, which stays: give each node a folder of its own", f.foreign[0].ID)
 }
 
 func (f *folder) markVerified(name keyring.Name, size int, now time.Time) {
@@ -74,7 +104,7 @@ func (f *folder) markVerified(name keyring.Name, size int, now time.Time) {
 
 // read returns a verified file. Any goroutine may call it.
 func (f *folder) read(name keyring.Name) ([]byte, error) {
-	file, err := f.readBounded(name.String(), keyring.MaxFileSize)
+	file, err := f.readBounded(name.String())
 	if err != nil {
 		return nil, err
 	}
@@ -85,7 +115,7 @@ func (f *folder) read(name keyring.Name) ([]byte, error) {
 }
 
 // readBounded returns keyring.ErrDamaged for a file that is too large.
-func (f *folder) readBounded(name string, maxSize int64) ([]byte, error) {
+func (f *folder) readBounded(name string) ([]byte, error) {
 	in, err := f.fs.Open(f.path(name))
 	if err != nil {
 		return nil, err
@@ -95,7 +125,7 @@ func (f *folder) readBounded(name string, maxSize int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if size < 0 || size > maxSize {
+	if size < 0 || size > keyring.MaxFileSize {
 		return nil, keyring.ErrDamaged
 	}
 	file := make([]byte, size)
@@ -105,9 +135,14 @@ func (f *folder) readBounded(name string, maxSize int64) ([]byte, error) {
 	return file, nil
 }
 
-// replaceAll makes a file the only one. It removes nothing before that one is durable.
+// replaceAll makes a file the only one. It removes no whole one before that one is durable.
 func (f *folder) replaceAll(file sealedFile, now time.Time) error {
-	if _, ok := f.verified[file.name]; !ok || f.durable != file.name || f.hasTemp {
+	for ; len(f.unfinished) > 0; f.unfinished = f.unfinished[1:] { // they may fill the disk
+		if err := f.remove(f.unfinished[0]); err != nil {
+			return fmt.Errorf("an unfinished file in keyring.directory cannot be removed: %w", err)
+		}
+	}
+	if _, ok := f.verified[file.name]; !ok || f.durable != file.name {
 		if err := f.write(file.name.String(), file.content); err != nil {
 			return fmt.Errorf("keyring.directory cannot be written: %w", err)
 		}
@@ -121,6 +156,7 @@ func (f *folder) replaceAll(file sealedFile, now time.Time) error {
 }
 
 func (f *folder) write(name string, content []byte) error {
+	tempName := name + keyring.TempSuffix
 	if err := errors.Join(f.fs.MkdirAll(f.dir), f.remove(tempName)); err != nil {
 		return err
 	}

@@ -10,7 +10,6 @@
 package keyrings
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -79,8 +78,8 @@ type Keeper struct {
 	// diskBusySince is nil unless Run waits for the folder.
 	diskBusySince atomic.Pointer[time.Time]
 
-	backups backupReports
-	polls   pollCache
+	unsignedReportAt atomic.Int64
+	polls            pollCache
 
 	// The rest belongs to Run.
 	committed committedState
@@ -171,13 +170,12 @@ func (k *Keeper) Run(ctx context.Context) {
 func (k *Keeper) runRound(ctx context.Context) (isEnabled bool, err error) {
 	tx := k.cfg.Ledger().Begin()
 	rule := readRule(tx)
+	record, _ := keyring.ReadRecord(tx)
 	tx.Release()
 	if rule == nil {
 		return false, nil
 	}
-	diskErr := k.useDisk(func() error {
-		return cmp.Or(k.folder.scan(k.cfg.Now()), k.backups.sync(&k.folder))
-	})
+	diskErr := k.useDisk(func() error { return k.folder.scan(record, k.cfg.Now()) })
 	service := k.cfg.OpenService()
 	if k.ring == nil { // other nodes learn of the files here before this one waits for theirs
 		k.publishStatus(diskErr)
@@ -185,7 +183,7 @@ func (k *Keeper) runRound(ctx context.Context) (isEnabled bool, err error) {
 	if service == "" {
 		return true, diskErr
 	}
-	if err = k.followLedger(); err != nil {
+	if err = k.followLedger(ctx); err != nil || k.committed.census == nil {
 		return true, err
 	}
 	if k.ring == nil && k.committed.record.Service == service {
@@ -194,7 +192,8 @@ func (k *Keeper) runRound(ctx context.Context) (isEnabled bool, err error) {
 	k.publishKeys()
 	diskErr = errors.Join(diskErr, k.useDisk(k.replaceFile))
 	k.publishStatus(diskErr)
-	return true, errors.Join(err, diskErr, k.runPrimaryRound(ctx, service))
+	return true, errors.Join(err, diskErr, k.folder.checkNoForeign(),
+		k.runPrimaryRound(ctx, service))
 }
 
 // useDisk lets LocalStatus see that the folder hangs, which Run cannot report while it waits.
@@ -205,7 +204,17 @@ func (k *Keeper) useDisk(work func() error) error {
 }
 
 // followLedger applies what was committed since the last round.
-func (k *Keeper) followLedger() error {
+func (k *Keeper) followLedger(ctx context.Context) error {
+	for ctx.Err() == nil {
+		before := k.committed.generation
+		if err := k.followStep(); err != nil || k.committed.generation-before < generationsPerStep {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+func (k *Keeper) followStep() error {
 	next, punctured, err := k.committed.advance(k.cfg.Ledger())
 	if err != nil {
 		return err
@@ -231,7 +240,10 @@ func (k *Keeper) publishKeys() {
 	}
 	// Keys that stay retain their cache.
 	nameKey := k.committed.secrets.nameKey
-	if keys := k.keys.Load(); keys == nil || keys.Ring != k.ring || keys.NameKey != nameKey {
-		k.keys.Store(&erasure.Keys{Ring: k.ring, NameKey: nameKey})
+	keys := k.keys.Load()
+	if keys == nil || keys.Ring != k.ring || keys.NameKey != nameKey {
+		keys = &erasure.Keys{Ring: k.ring, NameKey: nameKey}
 	}
+	keys.Census.Store(k.committed.census)
+	k.keys.Store(keys)
 }

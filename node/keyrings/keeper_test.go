@@ -2,6 +2,7 @@ package keyrings
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -34,6 +35,12 @@ func (w *world) acceptLoss() {
 func (w *world) report(member string, files ...keyring.Name) {
 	report := keyring.Report{Current: w.currentFile().name, Files: files}
 	w.write(func(tx *kv.Tx) { fixture.Check(w, RecordReport(tx, member, report.Marshal())) })
+	w.settle()
+}
+
+func (w *world) reportBackup(member string, files ...keyring.Name) {
+	report := keyring.Report{Current: w.currentFile().name, Files: files}
+	w.write(func(tx *kv.Tx) { fixture.Must(RecordBackup(tx, member, "s3", report.Marshal()))(w) })
 	w.settle()
 }
 
@@ -117,7 +124,7 @@ func TestAnAcceptedLossDestroysNothingThatANodeHas(t *testing.T) {
 }
 
 // A rehearsal, or a recovery that members gave up, punctures leaves that the real ledger has used.
-func TestTheKeyringOfAnotherBranchErasesNothing(t *testing.T) {
+func TestTheKeyringOfAnotherBranchIsTheLastResort(t *testing.T) {
 	w := newEnabledWorld(t)
 	first, ann := w.currentFile(), w.seal("ann")
 	short := w.log
@@ -135,7 +142,8 @@ func TestTheKeyringOfAnotherBranchErasesNothing(t *testing.T) {
 	w.recover(long, diskWith(branch))
 	w.settle()
 	w.expect(bob, unavailable)
-	w.acceptLoss()
+	w.outwait()
+	fixture.Equal(t, w.status().ErasedByRecoveries, 1)
 	w.expect(ann, "ann")
 	w.expect(bob, erased)
 }
@@ -167,13 +175,11 @@ func TestAnErasureIsCompleteWhenTheLastOlderFileIsGone(t *testing.T) {
 			}
 		},
 		"a backup": func(w *world, older keyring.Name) func() {
-			observe := func(files ...keyring.Name) {
-				fixture.Check(w, w.nodes[2].ObserveBackup("s3", keyring.Report{Current: older, Files: files}.Marshal()))
-			}
-			observe(older)
+			w.reportBackup("bob", older)
 			return func() {
-				fixture.Equal(w, w.status().Nodes[2].BackupRetainsSince, w.currentFile().name.Time)
-				observe(w.currentFile().name)
+				fixture.Equal(w, w.status().Members[1].Backups[0].RetainsSince,
+					w.currentFile().name.Time)
+				w.reportBackup("bob", w.currentFile().name)
 			}
 		},
 		"a silent node": func(w *world, _ keyring.Name) func() {
@@ -245,12 +251,77 @@ func TestBadReportsAreRefused(t *testing.T) {
 	}
 	name := w.currentFile().name
 	report := keyring.Report{Current: name, Files: []keyring.Name{name}}.Marshal()
-	fixture.Fails(t, w.leader().ObserveBackup("", report), "the id of a backup")
-	fixture.Fails(t, w.leader().ObserveBackup("\xff", report), "the id of a backup")
-	for i := range maxBackups {
-		fixture.Check(t, w.leader().ObserveBackup(fmt.Sprint(i), report))
+	for _, label := range []string{"", "\xff", "a\nb", strings.Repeat("a", 65)} {
+		fixture.Fails(t, fixture.Err(RecordBackup(tx, "alice", label, report)), "the label")
 	}
-	fixture.Fails(t, w.leader().ObserveBackup("one more", report), "other backups")
+	for i := range maxBackups {
+		fixture.Must(RecordBackup(tx, "alice", fmt.Sprint(i), report))(t)
+	}
+	fixture.Fails(t, fixture.Err(RecordBackup(tx, "alice", "one more", report)), "other backups")
+	fixture.Must(RecordBackup(tx, "bob", "one more", report))(t)
+}
+
+func TestTheCensusCountsSubjectsWithAKey(t *testing.T) {
+	w := newEnabledWorld(t)
+	for i := range 40 {
+		w.seal(fmt.Sprint(i))
+		if i%2 == 1 {
+			w.erase(fmt.Sprint(i))
+		}
+		w.leader().round() // before the commit
+		fixture.Equal(t, int(w.leader().keys.Load().Census.Load().Subjects), i/2+1)
+		if w.settle(); i%7 == 0 {
+			w.elect(i % len(w.nodes))
+		}
+	}
+}
+
+func TestANodeReadsManyGenerationsInOneRound(t *testing.T) {
+	w := newEnabledWorld(t)
+	ann := w.seal("ann")
+	w.write(func(tx *kv.Tx) {
+		for range generationsPerStep {
+			erasure.AppendPuncture(tx, 0, nil)
+		}
+	})
+	w.erase("ann")
+	w.replicate(w.nodes[1])
+	w.leader().round()
+	_, hasKey := w.leader().keys.Load().Ring.Seed(ann.leaf())
+	fixture.Equal(t, hasKey, false)
+}
+
+func TestAnErasureThatARecoveryHonoursHasAStatus(t *testing.T) {
+	w := newEnabledWorld(t)
+	first, ann := w.currentFile(), w.seal("ann")
+	short := w.log
+	w.erase("ann")
+	w.settle()
+	newest := w.currentFile()
+	w.recover(short, diskWith(first))
+	w.settle()
+	rehearsal := w.currentFile()
+	w.recover(short, diskWith(rehearsal), diskWith(newest))
+	w.settle()
+	w.recover(short, diskWith(first), diskWith(w.currentFile())) // that attempt is repeated
+	w.settle()
+	w.expect(ann, erased)
+	expect := func(state erasure.State, hasKey bool) {
+		tx := w.leader().Begin()
+		defer tx.Release()
+		s := w.leader().session(tx)
+		status := fixture.Must(s.Status(fixture.Must(s.SubjectID("ann"))(t)))(t)
+		fixture.Equal(t, status.State, state)
+		fixture.Equal(t, status.HasKey, hasKey)
+	}
+	expect(erasure.Committed, false)
+	w.erase("ann")
+	fixture.Equal(t, w.status().Erasures, 1)
+	w.report("alice")
+	w.report("bob")
+	expect(erasure.Complete, false)
+	w.seal("ann")
+	expect(erasure.Complete, true)
 }
 
 func TestANewGracePeriodMakesANewFile(t *testing.T) {

@@ -120,11 +120,13 @@ func (k *Keeper) newCompletion(tx *kv.Tx, nodes []keyring.NodeStatus) (uint64, b
 	if !r.hasErasures(r.completed, oldest) {
 		return 0, false
 	}
-	for _, member := range readMembers(tx) {
+	members := readMembers(tx)
+	oldest = min(oldest, r.oldestOf(backupFiles(members)...))
+	for _, member := range members {
 		oldest = min(oldest, r.oldestOfMember(member))
 	}
 	for _, node := range nodes {
-		oldest = min(oldest, r.oldestOfNode(node), r.oldestOf(node.BackupFiles...))
+		oldest = min(oldest, r.oldestOfNode(node))
 	}
 	return oldest, r.hasErasures(r.completed, oldest)
 }

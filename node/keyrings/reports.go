@@ -41,11 +41,12 @@ func readMembers(tx *kv.Tx) (members []keyring.MemberStatus) {
 	})
 	tables.Members.EachReadable(tx, func(id string, m tables.MemberInfo) {
 		if m.Status == tables.MemberActive || isSuccessor[id] ||
-			tx.Map(reportsTable).Has([]byte(id)) {
+			tx.Map(reportsTable).Has([]byte(id)) || tx.Map(backupsTable).Has([]byte(id)) {
 			members = append(members, keyring.MemberStatus{MemberID: id})
 		}
 	})
 	for i := range members {
+		members[i].Backups = readBackups(tx, members[i].MemberID).list()
 		row, _ := tx.Map(reportsTable).Get([]byte(members[i].MemberID))
 		if report, err := keyring.ParseReport(row); err == nil {
 			members[i].Report = &report

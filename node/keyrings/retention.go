@@ -27,10 +27,12 @@ func readRetention(tx *kv.Tx, record keyring.Record, newest uint64) retention {
 func (r retention) oldestOf(files ...keyring.Name) uint64 {
 	oldest := r.newest
 	for _, name := range files {
-		oldest = min(oldest, name.Generation)
-		if name.Era != r.record.Era {
-			last, _, _ := endedEras.Get(r.tx, eraKey(name.Era))
-			oldest = min(oldest, last)
+		switch last, hasEnded := erasure.LastGenerationOf(r.tx, name.Era); {
+		case !r.record.Owns(name) && !hasEnded: // it is another service's
+		case name.Era == r.record.Era:
+			oldest = min(oldest, name.Generation)
+		default:
+			oldest = min(oldest, name.Generation, last)
 		}
 	}
 	return oldest

@@ -15,17 +15,17 @@ import (
 // fetchIdleTimeout ends the transfer of a file from a node that sends nothing for that long.
 const fetchIdleTimeout = 20 * time.Second
 
-var errLost = errors.New("no node has a keyring that fits the ledger: copy the files in the folder keyring of a follower or a backup into keyring.directory, or have members vote for accept_keyring_loss")
-
 // fileSearch is what a node remembers between rounds while it has no ring.
 type fileSearch struct {
 	// proposed is the file with which this node has asked to begin an era.
 	proposed *keyring.File
-	// unfit has the punctures of the files that lacked a key, so that they are not fetched again.
+	// unfit has the leaves that files lacked, so that those are not fetched again.
 	unfit map[keyring.Name]keyring.Spans
+	// ofOtherBranch is the same for a new era, with the number of those leaves.
+	ofOtherBranch map[keyring.Name]uint64
 	// foundAt has the time at which a file was first the best one for a new era.
 	foundAt map[keyring.Name]time.Time
-	// wasLost: no node had a file that fits, so any later one is being copied in by hand.
+	// wasLost: no node had a file, so any later one is being copied in by hand.
 	wasLost bool
 }
 
@@ -44,28 +44,21 @@ type offer struct {
 	node string
 }
 
-// listOffers puts the files of the record's era first, and otherwise the newer ones.
-func (k *Keeper) listOffers(nodes []keyring.NodeStatus) []offer {
-	var ofEra, others []offer
+// listOffers puts the newer files first.
+func (k *Keeper) listOffers(nodes []keyring.NodeStatus) (offers []offer) {
 	for _, node := range nodes {
 		names := node.Files
 		if node.Current != nil && !slices.Contains(names, *node.Current) {
 			names = append(slices.Clip(names), *node.Current)
 		}
 		for _, name := range names {
-			switch record := k.committed.record; {
-			case name.ID != record.ID:
-			case name.Era == record.Era:
-				ofEra = append(ofEra, offer{name, node.NodeID})
-			default:
-				others = append(others, offer{name, node.NodeID})
+			if k.committed.record.Fits(name) {
+				offers = append(offers, offer{name, node.NodeID})
 			}
 		}
 	}
-	newerFirst := func(a, b offer) int { return b.name.Compare(a.name) }
-	slices.SortStableFunc(ofEra, newerFirst)
-	slices.SortStableFunc(others, newerFirst)
-	return append(ofEra, others...)
+	slices.SortStableFunc(offers, func(a, b offer) int { return b.name.Compare(a.name) })
+	return offers
 }
 
 func (k *Keeper) openOffer(ctx context.Context, o offer) (*keyring.File, error) {
@@ -84,30 +77,26 @@ func (k *Keeper) openOffer(ctx context.Context, o offer) (*keyring.File, error) 
 	return keyring.Open(content, k.committed.secrets.fileKey)
 }
 
-// findFile returns the first file that is of the record's era, or lacks only unneeded leaves. It
-// also returns those that it has passed over because it could not read them.
-func (k *Keeper) findFile(ctx context.Context, offers []offer,
-	unneeded keyring.Spans) (found *keyring.File, missed []keyring.Name) {
+// findFile returns the first file that is of the record's era, or lacks only punctured leaves.
+func (k *Keeper) findFile(ctx context.Context, offers []offer) *keyring.File {
 	for _, o := range offers {
-		if len(k.search.unfit[o.name].Without(unneeded)) > 0 {
+		if len(k.search.unfit[o.name].Without(k.committed.punctured)) > 0 {
 			continue
 		}
 		file, err := k.openOffer(ctx, o)
 		if err != nil {
-			missed = append(missed, o.name)
 			continue
 		}
-		missed = slices.DeleteFunc(missed, func(n keyring.Name) bool { return n == o.name })
-		punctured := file.Ring.Punctured()
-		if k.committed.isOfEra(file) || len(punctured.Without(unneeded)) == 0 {
-			return file, missed
+		lacking := file.Ring.Punctured().Without(k.committed.punctured)
+		if k.committed.isOfEra(file) || len(lacking) == 0 {
+			return file
 		}
 		if k.search.unfit == nil {
 			k.search.unfit = map[keyring.Name]keyring.Spans{}
 		}
-		k.search.unfit[o.name] = punctured
+		k.search.unfit[o.name] = lacking
 	}
-	return nil, missed
+	return nil
 }
 
 // loadRing takes any file that has all live keys. Its age does not matter, so a host gains nothing
@@ -119,11 +108,11 @@ func (k *Keeper) loadRing(ctx context.Context) error {
 		own := keyring.NodeStatus{
 			NodeID: k.cfg.NodeID, Files: slices.Collect(maps.Keys(k.folder.verified)),
 		}
-		file, _ = k.findFile(ctx, k.listOffers([]keyring.NodeStatus{own}), c.punctured)
+		file = k.findFile(ctx, k.listOffers([]keyring.NodeStatus{own}))
 	}
 	if file == nil {
 		nodes := k.pollNodes(ctx, k.cfg.Peers.FileSources(), pollTimeout)
-		file, _ = k.findFile(ctx, k.listOffers(nodes), c.punctured)
+		file = k.findFile(ctx, k.listOffers(nodes))
 	}
 	if file == nil {
 		if c.record.Ready {

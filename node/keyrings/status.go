@@ -30,7 +30,12 @@ func (k *Keeper) publishStatus(diskErr error) {
 	status := keyring.NodeStatus{
 		NodeID: k.cfg.NodeID, Loaded: k.ring != nil, DiskError: diskErr != nil,
 		Files:   k.listVerifiedFiles(),
-		Damaged: keyring.Listed(k.folder.damaged),
+		Damaged: keyring.Listed(k.folder.damaged), Foreign: keyring.Listed(k.folder.foreign),
+	}
+	if k.ring != nil {
+		tx := k.cfg.Ledger().Begin()
+		defer tx.Release()
+		status.BackupFiles = keyring.Listed(backupFiles(readMembers(tx)))
 	}
 	if files := k.served.Load(); files != nil {
 		status.Current = new(files.current.name)
@@ -38,14 +43,16 @@ func (k *Keeper) publishStatus(diskErr error) {
 	k.status.Store(&status)
 }
 
-// listVerifiedFiles never leaves out the file that a recovery needs, however many there are.
+// listVerifiedFiles never leaves out the newest file of the ledger's own history.
 func (k *Keeper) listVerifiedFiles() []keyring.Name {
 	tx := k.cfg.Ledger().Begin()
 	defer tx.Release()
 	record, _ := keyring.ReadRecord(tx)
 	all := slices.SortedFunc(maps.Keys(k.folder.verified), keyring.Name.Compare)
 	listed := keyring.Listed(all)
-	fitting := slices.DeleteFunc(all, func(n keyring.Name) bool { return !record.Fits(n) })
+	fitting := slices.DeleteFunc(all, func(n keyring.Name) bool {
+		return !record.Fits(n) || n.Era > record.Era
+	})
 	if n := len(fitting); n > 0 && !slices.Contains(listed, fitting[n-1]) {
 		listed[len(listed)-2] = fitting[n-1]
 	}
@@ -61,8 +68,18 @@ func (k *Keeper) LocalStatus() keyring.NodeStatus {
 	if since := k.diskBusySince.Load(); since != nil && k.cfg.Now().Sub(*since) >= diskTimeout {
 		status.Silent, status.DiskError = false, true
 	}
-	status.BackupFiles = k.backups.list()
+	status.UnsignedReportAt = k.unsignedReportAt.Load()
 	return status
+}
+
+// Subjects counts those that had a key in the last round, 0 while the node has no keys. It rounds
+// down, since the exact number would tell a host which request has added a subject.
+func (k *Keeper) Subjects() uint64 {
+	const step = 1000
+	if keys := k.keys.Load(); keys != nil {
+		return keys.Census.Load().Subjects / step * step
+	}
+	return 0
 }
 
 // IsFetching reports whether the service needs a keyring that this node has not stored. Retired
@@ -154,7 +171,8 @@ func (k *Keeper) Status(ctx context.Context, isLocal bool) (s keyring.Status, er
 	hasPrivateState := k.cfg.OpenService() != ""
 	tx = k.cfg.Ledger().Begin()
 	defer tx.Release()
-	s.MaxErasures, s.Generation = erasure.MaxErasures, keyring.ReadGeneration(tx)
+	s.MaxErasures, s.Generation = keyring.MaxGeneration, keyring.ReadGeneration(tx)
+	s.Subjects, s.MaxSubjects = k.Subjects(), erasure.MaxSubjects
 	if record, ok := keyring.ReadRecord(tx); ok {
 		if isLocal && record.Ready && k.keys.Load() == nil {
 			s.Nodes[0].Loaded = false // requests get the keys only in the next round
@@ -171,12 +189,17 @@ func addRetention(s *keyring.Status, tx *kv.Tx) {
 	r := readRetention(tx, *s.Record, s.Generation)
 	s.Erasures = erasure.ReadPuncture(tx, r.newest).Erasures
 	s.Completed = erasure.ReadPuncture(tx, r.completed).Erasures
-	s.Members = readMembers(tx)
+	s.Members, s.ErasedByRecoveries = readMembers(tx), erasure.ErasedByRecoveries(tx)
 	for i, member := range s.Members {
 		s.Members[i].RetainsSince = r.retainsSince(r.oldestOfMember(member))
+		for j, backup := range member.Backups {
+			member.Backups[j].RetainsSince = r.retainsSince(r.oldestOf(backup.Files...))
+		}
 	}
+	files := backupFiles(s.Members)
 	for i, node := range s.Nodes {
+		s.Nodes[i].BackupFiles = keyring.Listed(files)
 		s.Nodes[i].RetainsSince = r.retainsSince(r.oldestOfNode(node))
-		s.Nodes[i].BackupRetainsSince = r.retainsSince(r.oldestOf(node.BackupFiles...))
+		s.Nodes[i].BackupRetainsSince = r.retainsSince(r.oldestOf(files...))
 	}
 }

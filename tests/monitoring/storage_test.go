@@ -25,7 +25,11 @@ func TestStorageRaisesAlerts(t *testing.T) {
 			"concordat_damaged_files": of(0), "concordat_index_holes": of(0),
 			"concordat_index_lag_transactions": of(100_000),
 			"concordat_keyring_loaded":         of(1), "concordat_keyring_stored": of(1),
+			"concordat_keyring_subjects": of(199), "concordat_keyring_subjects_limit": of(300),
 		}, nil},
+		"many subjects": {database{
+			"concordat_keyring_subjects": of(200), "concordat_keyring_subjects_limit": of(300),
+		}, []string{"ConcordatKeyringFillsUp ledger"}},
 		"damage":                {database{"concordat_damaged_files": of(1)}, []string{"ConcordatFileDamaged ledger"}},
 		"no keyring":            {database{"concordat_keyring_loaded": of(0)}, []string{"ConcordatKeyringMissing ledger"}},
 		"no file of it":         {database{"concordat_keyring_stored": of(0)}, []string{"ConcordatKeyringMissing ledger"}},

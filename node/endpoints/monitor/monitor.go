@@ -82,6 +82,8 @@ type Monitor struct {
 	Proposals func(*kv.Tx) int
 	// Keyring returns what this node has of the keyring.
 	Keyring func() keyring.NodeStatus
+	// Subjects counts those that have a key in it.
+	Subjects func() uint64
 
 	roster membership.Roster
 }

@@ -60,6 +60,8 @@ var seriesTable = []seriesSpec{
 	{"damaged_files", "place", "Files that are damaged or missing, and that the node could not mend.", damagedFiles},
 	{"keyring_loaded", "", "1 if the node has the keyring of erasable data in memory. Absent if the service has none.", keyringSeries(isKeyringLoaded)},
 	{"keyring_stored", "", "1 if the node has a good file of the keyring on its disk, and can replace it. Absent if the service has none.", keyringSeries(isKeyringStored)},
+	{"keyring_subjects", "", "Subjects that have a key, rounded down to thousands. Absent if the service has no keyring.", keyringSeries(countSubjects)},
+	{"keyring_subjects_limit", "", "The number of subjects from which on no new one gets a key.", keyringSeries(subjectsLimit)},
 	{"index_holes", "", "Parts of the ledger that the index could not read.", ledgerSeries(func(r *scrapeState) uint64 { return uint64(len(r.storage.IndexHoles)) })},
 	{"index_lag_transactions", "", "Committed transactions that the index has not read yet, without holes.", ledgerSeries(func(r *scrapeState) uint64 { return r.storage.IndexLag })},
 	{"backup_snapshot_seqno", "", "The newest snapshot that a backup has reported to this node; 0 if it has none.", backupSeries(func(b *scrub.BackupSnapshot) uint64 { return b.Seqno })},

@@ -124,15 +124,11 @@ func (h *handlers) filePostEndpoints() (list []frontend.Endpoint) {
 	}
 	addPost("/snapshot:create", featureCreateSnapshot, createSnapshot)
 	addPost("/ledger_chunk:create", featureCreateChunk, h.endChunk)
-	addReport := func(path string, handler func(*frontend.Context) error) {
-		list = append(list, frontend.Endpoint{
-			Verb: http.MethodPost, Path: path, Mode: frontend.NoTx, Hidden: true,
-			Forwarding: frontend.ForwardNever, Feature: featureChunks, Handler: handler,
-		})
-	}
-	addReport("/backup:report", h.reportBackup)
-	addReport("/keyring_files:report", h.reportKeyringFiles)
-	return list
+	addPost("/keyring_files:report", featureChunks, h.reportKeyringFiles)
+	return append(list, frontend.Endpoint{
+		Verb: http.MethodPost, Path: "/backup:report", Mode: frontend.NoTx, Hidden: true,
+		Forwarding: frontend.ForwardNever, Feature: featureChunks, Handler: h.reportBackup,
+	})
 }
 
 // noStore is for responses that soon change.

@@ -5,29 +5,41 @@ package operator
 
 import (
 	"bytes"
+	"cmp"
+	"errors"
 	"io"
 	"net/http"
 
+	"concordat/governance/readers"
+	"concordat/governance/tables"
 	"concordat/ledger/keyring"
 	"concordat/ledger/refusal"
 	"concordat/node/http/frontend"
+	"concordat/node/keyrings"
+	"concordat/node/nodeapi"
 	"concordat/node/snapshots"
 )
 
 var keyringSchema = object(schemaMembers{
 	"enabled": flag, "current?": text, "generation": count,
 	"erasures": count, "completed": count, "max_erasures": count,
+	"erased_by_recoveries?": count, "subjects": count, "max_subjects": count,
 	"record?": object(schemaMembers{
 		"era": count, "grace_seconds": count, "id": text, "ready": flag, "service": hash,
+		"replaces?": text,
 	}),
 	"nodes?": list(object(schemaMembers{
 		"node_id": hash, "silent?": flag, "loaded": flag, "current?": text, "disk_error?": flag,
 		"files?": list(text), "damaged?": list(text), "backup_files?": list(text),
 		"retains_since?": count, "backup_retains_since?": count,
+		"foreign?": list(text), "unsigned_report_at?": count,
 	})),
 	"members?": list(object(schemaMembers{
 		"member_id": hash, "retains_since?": count,
 		"report?": object(schemaMembers{"current": text, "files?": list(text)}),
+		"backups?": list(object(schemaMembers{
+			"label": text, "files": list(text), "retains_since?": count,
+		})),
 	})),
 })
 
@@ -72,11 +84,38 @@ func (h *handlers) getKeyringFile(c *frontend.Context, digests *digestCache) err
 	return files.serveFile(c, c.Param("file_name"))
 }
 
+// reportKeyringFiles records the files of an organisation's backup. Tools of 0.5.0 send no label,
+// and are not asked for a key.
 func (h *handlers) reportKeyringFiles(c *frontend.Context) error {
+	service, _, err := readCell(c, tables.Service)
+	if err != nil {
+		return err
+	}
+	if service.Status != tables.ServiceOpen {
+		return refuseReport(errors.New("the service is not open"))
+	}
 	id, _ := c.Query.Lookup("backup")
-	if err := h.Keyring.ObserveBackup(id, c.Req.Body); err != nil {
-		return frontend.Errorf(http.StatusBadRequest, frontend.CodeInvalidInput,
-			"The backup's report on its keyrings is refused: %s.", err)
+	label, hasLabel := c.Query.Lookup("label")
+	var recorded nodeapi.BackupRecorded
+	switch member := readers.MemberOf(c.Tx(), c.PeerCertificate()); {
+	case member != "":
+		recorded.WasKnown, err = keyrings.RecordBackup(c.Tx(), member, cmp.Or(label, id),
+			c.Req.Body)
+	case hasLabel:
+		return askForKey("Only the key of a member or of its follower can report a backup.")
+	default:
+		err = h.Keyring.ObserveUnsignedBackup(c.Req.Body)
+	}
+	switch {
+	case err != nil:
+		return refuseReport(err)
+	case hasLabel:
+		return c.JSON(recorded)
 	}
 	return c.Raw(http.StatusNoContent, "", nil)
+}
+
+func refuseReport(reason error) error {
+	return frontend.Errorf(http.StatusBadRequest, frontend.CodeInvalidInput,
+		"The backup's report on its keyrings is refused: %s.", reason)
 }

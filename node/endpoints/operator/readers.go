@@ -38,8 +38,12 @@ func admitReader(c *frontend.Context) error {
 		c.Session.Recognise()
 		return tx.Err()
 	}
-	e := frontend.Errorf(http.StatusUnauthorized, refusal.CodeServiceClosed,
-		refusal.ServiceClosedMessage)
+	return askForKey(refusal.ServiceClosedMessage)
+}
+
+// askForKey returns the refusal after which a client presents its next key.
+func askForKey(message string) error {
+	e := frontend.Errorf(http.StatusUnauthorized, refusal.CodeServiceClosed, "%s", message)
 	e.Header = []server.Field{{Name: "www-authenticate", Value: refusal.CodeServiceClosed}}
 	return e
 }

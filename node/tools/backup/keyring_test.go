@@ -24,8 +24,10 @@ const testGraceHours = 80
 
 var (
 	ownKey, otherKey = keyring.Secret{1}, keyring.Secret{2}
+	earlierKey       = keyring.Secret{3}
 	testRecord       = keyring.Record{
 		ID: keyring.IDOf(ownKey), Era: 2, Grace: testGraceHours * 3600, Ready: true,
+		Replaces: keyring.IDOf(earlierKey),
 	}
 	testStart = uint64(time.Now().Unix())
 )
@@ -90,7 +92,8 @@ func TestKeyringRetention(t *testing.T) {
 	foreign, laterEra := newKeyring(otherKey, 2, 9, 90), newKeyring(ownKey, 3, 9, 90)
 	forged := testKeyring{ring2.name, foreign.content}
 	renamed := testKeyring{ring2.name, ring1.content}
-	earlierTree, abandoned := newKeyring(otherKey, 1, 1, 300), newKeyring(ownKey, 2, 9, 150)
+	earlierTree, abandoned := newKeyring(earlierKey, 1, 1, 300), newKeyring(ownKey, 2, 9, 150)
+	oldForeign := newKeyring(otherKey, 1, 1, 300)
 	for name, c := range map[string]struct{ has, offered, want keyrings }{
 		"only the newest is copied":     {nil, keyrings{ring1, ring3}, keyrings{ring3}},
 		"within the grace period":       {keyrings{ring2}, keyrings{ring3}, keyrings{ring2, ring3}},
@@ -108,6 +111,7 @@ func TestKeyringRetention(t *testing.T) {
 			keyrings{ring2.cut(), ring3}, keyrings{ring2}, keyrings{ring2, ring3},
 		},
 		"a copy by hand":        {keyrings{{ring1.name + ".bak", ring1.content}, ring2}, nil, keyrings{ring2}},
+		"an older service":      {keyrings{oldForeign}, keyrings{ring2}, keyrings{oldForeign, ring2}},
 		"an earlier tree":       {keyrings{earlierTree}, keyrings{ring2}, keyrings{ring2}},
 		"an unconfirmed record": {keyrings{earlierTree, ring2}, nil, keyrings{earlierTree, ring2}},
 		"an abandoned recovery": {keyrings{abandoned}, keyrings{ring2}, keyrings{ring2}},
@@ -181,7 +185,7 @@ func TestReportWithoutACopyListsNoFileAndCompletesNoErasure(t *testing.T) {
 }
 
 func TestTemporaryFileOfANodeIsRetainedButNotOffered(t *testing.T) {
-	dirs := setKeyrings(t, t.TempDir(), testKeyring{nodeTempKeyring, ring1.cut().content})
+	dirs := setKeyrings(t, t.TempDir(), testKeyring{keyring.LegacyTempName, ring1.cut().content})
 	fixture.SlicesEqual(t, fixture.Must(dirs.RetainedKeyrings(t.Context()))(t),
 		[]keyring.Name{ring1.parsed()})
 	fixture.Equal(t, len(fixture.Must(dirs.KeyringFiles(t.Context()))(t)), 0)
@@ -289,6 +293,15 @@ func TestBackupOfAKeyring(t *testing.T) {
 		fixture.Must(w.job(t).ExpireKeyring(ctx))(t)
 		wantKeyrings(t, w.to, ring2, ring3)
 	}
+}
+
+// The record of that era may have been in a damaged tail.
+func TestAKeyringOfALaterEraIsRestored(t *testing.T) {
+	w, later, restored := newKeyringLedger(t, false), newKeyring(ownKey, 3, 9, 1), t.TempDir()
+	fixture.Must(w.job(t, ring1).Run(t.Context()))(t)
+	setKeyrings(t, string(w.to), later)
+	fixture.Must(w.check().Restore(t.Context(), restored))(t)
+	wantKeyrings(t, Dir(restored), later)
 }
 
 func TestKeyringAfterARunOfAnEarlierRelease(t *testing.T) {

@@ -60,7 +60,7 @@ func (k *KeyringCopy) Update(ctx context.Context, record keyring.Record, generat
 			failed = errors.Join(failed, fmt.Errorf("%s cannot be read: %w", file.Name, file.fault))
 		}
 	}
-	if u.KeyringState = folder.state(); u.Newest == nil {
+	if u.KeyringState = folder.state(); len(folder.fitting()) == 0 {
 		failed = errors.Join(ErrNoKeyring, u.FetchErr, failed)
 	}
 	return u, failed
@@ -204,7 +204,7 @@ func (k *KeyringCopy) copyListed(ctx context.Context, folder keyringFolder, from
 // listFitting returns a bounded number of the files that fit a ledger, from older to newer.
 func listFitting(sizes map[keyring.Name]int64, record keyring.Record) (names []keyring.Name) {
 	for name := range sizes {
-		if record.Fits(name) {
+		if isOfKnownEra(name, record) {
 			names = append(names, name)
 		}
 	}

@@ -47,8 +47,21 @@ type keyringFolder struct {
 	files  []keyringFile // from older to newer
 }
 
-// usable returns the verified files that fit the ledger, from older to newer.
-func (f keyringFolder) usable() (names []keyring.Name) {
+// isOfKnownEra reports whether a ledger has reached the era of a file. One of a later era may be of
+// an abandoned recovery, so it is not copied, and lets no other expire.
+func isOfKnownEra(file keyring.Name, record keyring.Record) bool {
+	return record.Fits(file) && file.Era <= record.Era
+}
+
+// usable returns the fitting files of known eras.
+func (f keyringFolder) usable() []keyring.Name {
+	return slices.DeleteFunc(f.fitting(), func(n keyring.Name) bool {
+		return !isOfKnownEra(n, f.record)
+	})
+}
+
+// fitting returns the verified files that a recovery can take, from older to newer.
+func (f keyringFolder) fitting() (names []keyring.Name) {
 	for _, file := range f.files {
 		if file.fault == nil && f.record.Fits(file.name) {
 			names = append(names, file.name)
@@ -87,7 +100,7 @@ func (f keyringFolder) expired(now time.Time) (list []keyringFile) {
 				return compareKeyrings(file.name, n) < 0 && int64(n.Time+newest.Grace) <= now.Unix()
 			})
 		}
-		if isOver {
+		if isOver && f.record.Owns(file.name) {
 			list = append(list, file)
 		}
 	}
@@ -96,10 +109,12 @@ func (f keyringFolder) expired(now time.Time) (list []keyringFile) {
 
 // KeyringState is what a follower or a backup has of the keyring.
 type KeyringState struct {
-	// Newest is the newest file that a recovery can use, nil if there is none.
+	// Newest is the newest file of a known era, nil if there is none.
 	Newest *keyring.Name
 	// Retained are all files that may have keys of the service, damaged ones too.
 	Retained []keyring.Name
+	// Foreign are the files of other services, which stay.
+	Foreign []keyring.Name
 }
 
 func (f keyringFolder) state() (s KeyringState) {
@@ -107,7 +122,12 @@ func (f keyringFolder) state() (s KeyringState) {
 		s.Newest = &newest
 	}
 	for _, file := range f.files {
-		if file.name.ID == f.record.ID || file.name.Era < f.record.Era {
+		if !f.record.Owns(file.name) {
+			s.Foreign = append(s.Foreign, file.name)
+		}
+		// Records of 0.5.0 do not name the keyrings that they replace, but the service knows their
+		// eras.
+		if f.record.Owns(file.name) || file.name.Era < f.record.Era {
 			s.Retained = append(s.Retained, file.name)
 		}
 	}

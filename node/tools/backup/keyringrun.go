@@ -131,6 +131,10 @@ func (r *jobRun) copyKeyring(ctx context.Context) error {
 			r.result.Warnings = append(r.result.Warnings,
 				name+" was damaged, and a good file has taken its place")
 		}
+		for _, name := range u.Foreign {
+			r.result.Warnings = append(r.result.Warnings,
+				name.String()+" is another service's, and never expires here: move it away")
+		}
 		if u.FetchErr != nil {
 			r.result.Warnings = append(r.result.Warnings, fmt.Sprintf(
 				"the backup's keyring serves a recovery, but may have erased keys: %v", u.FetchErr))
@@ -212,7 +216,7 @@ func (f keyringFolder) listDamage() (list []Damage) {
 		d := Damage{File: keyringDir + "/" + file.Name, Cost: strayCost}
 		switch {
 		case file.name.ID != f.record.ID && file.name.Era < f.record.Era:
-			continue // members have replaced that keyring, and the file will expire
+			continue // members may have replaced that keyring
 		case file.name.ID != f.record.ID:
 			d.Reason = keyring.ErrForeign.Error()
 		case errors.Is(file.fault, errStray):
@@ -225,7 +229,7 @@ func (f keyringFolder) listDamage() (list []Damage) {
 		}
 		list, isUnreadable = append(list, d), isUnreadable || d.Unreadable
 	}
-	if _, ok := f.newest(); !ok {
+	if len(f.fitting()) == 0 {
 		list = slices.Insert(list, 0, Damage{
 			File: keyringDir + "/", Reason: ErrNoKeyring.Error(), Cost: keyringCost,
 			Unreadable: isUnreadable,
@@ -235,7 +239,7 @@ func (f keyringFolder) listDamage() (list []Damage) {
 }
 
 func (f keyringFolder) addToVerdict(v *Verdict) {
-	v.Keyrings, v.Damage = f.usable(), append(v.Damage, f.listDamage()...)
+	v.Keyrings, v.Damage = f.fitting(), append(v.Damage, f.listDamage()...)
 	v.LacksKeyring = len(v.Keyrings) == 0
 	for _, file := range f.expired(time.Now()) {
 		v.ExpiredKeyrings = append(v.ExpiredKeyrings, file.name)

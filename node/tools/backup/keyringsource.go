@@ -78,7 +78,7 @@ func (dirs KeyringDirs) eachKeyring(ctx context.Context, visit func(keyring.Name
 		}
 		for _, o := range list {
 			text := o.Name
-			if text == nodeTempKeyring {
+			if text == keyring.LegacyTempName {
 				text = readHeader(filepath.Join(dir, text))
 			}
 			if name, ok := findKeyringName(text); ok {
@@ -89,9 +89,6 @@ func (dirs KeyringDirs) eachKeyring(ctx context.Context, visit func(keyring.Name
 	return nil
 }
 
-// nodeTempKeyring is what a node leaves if it stops during a write. Its header has its name.
-const nodeTempKeyring = "keyring.tmp"
-
 // readHeader returns "" for a file that a running node has just renamed.
 func readHeader(file string) string {
 	in, err := os.Open(file)
@@ -99,7 +96,7 @@ func readHeader(file string) string {
 		return ""
 	}
 	defer in.Close()
-	var header [256]byte
+	var header [keyring.HeaderSize]byte
 	n, _ := io.ReadFull(in, header[:]) // the file may be shorter
 	return string(header[:n])
 }

@@ -1,5 +1,5 @@
 // keyring.go maintains the follower's copy of the keyring, and reports which files its organisation
-// retains. It does nothing while the ledger has no keyring.
+// retains. It does nothing while the ledger has no keyring, and copies none that it cannot report.
 
 package follow
 
@@ -15,6 +15,7 @@ import (
 	"slices"
 	"time"
 
+	"concordat/governance/tables"
 	"concordat/ledger/cose"
 	"concordat/ledger/keyring"
 	"concordat/ledger/kv"
@@ -39,8 +40,12 @@ const (
 // keyringResult is what the last round has found.
 type keyringResult struct {
 	newest *keyring.Name
+	strays []keyring.Name
 	alerts []alert.Alert
 }
+
+// StrayKeyringAdvice is about a file of the keyring that no report names.
+const StrayKeyringAdvice = "this follower cannot report that file, which defeats later erasures: delete it, unless it is the last copy"
 
 // keyringKeeper runs the rounds. One goroutine uses it.
 type keyringKeeper struct {
@@ -56,7 +61,7 @@ type keyringKeeper struct {
 // keepKeyring runs a round if one is due. isLast says that the follower has ended by itself, so no
 // later round could mend a failure.
 func (k *keyringKeeper) keepKeyring(ctx context.Context, isLast bool) {
-	if !k.opts.CopiesKeyring || k.follower.Head() == nil || ctx.Err() != nil {
+	if k.follower.Head() == nil || ctx.Err() != nil {
 		return
 	}
 	var record keyring.Record
@@ -69,11 +74,15 @@ func (k *keyringKeeper) keepKeyring(ctx context.Context, isLast bool) {
 		return
 	}
 	k.record = record
-	newest, err := k.runRound(ctx, generation)
+	result, err := k.runRound(ctx, generation)
 	if ctx.Err() != nil {
 		return
 	}
-	result := &keyringResult{newest: newest}
+	for _, name := range result.strays {
+		if !slices.Contains(k.lastKeyring.Load().strays, name) {
+			k.follower.opts.Log.Warn(StrayKeyringAdvice, "file", "keyring/"+name.String())
+		}
+	}
 	delay := min(time.Duration(record.Grace)*time.Second/roundsPerGrace, maxKeyringInterval)
 	if err == nil {
 		k.failingSince = time.Time{}
@@ -86,32 +95,58 @@ func (k *keyringKeeper) keepKeyring(ctx context.Context, isLast bool) {
 		}
 	}
 	k.nextAt = time.Now().Add(delay)
-	k.lastKeyring.Store(result)
+	k.lastKeyring.Store(&result)
 }
 
-// runRound returns the follower's newest file, nil for none.
-func (k *keyringKeeper) runRound(ctx context.Context, generation uint64) (*keyring.Name, error) {
+// reportSigner returns nil unless the follower signs for a member, and has a node to tell.
+func (k *keyringKeeper) reportSigner(service string) *signer {
+	var isMember bool
+	k.follower.State(func(tx *kv.Tx) { isMember = tables.MemberCerts.Has(tx, k.memberID()) })
+	if _, hasNodes := k.listNodes(service); !isMember || !hasNodes {
+		return nil
+	}
+	signer, _ := k.chooseSigner() // statusReporter says why there is none
+	return signer
+}
+
+// expireStrays is the round of a follower that cannot report. It may have files from 0.5.0.
+func (k *keyringKeeper) expireStrays(ctx context.Context) (keyringResult, error) {
+	u, err := k.files.Update(ctx, k.record, 0)
+	if u == nil {
+		return keyringResult{}, err
+	}
+	if errors.Is(err, backup.ErrNoKeyring) {
+		err = nil
+	}
+	return keyringResult{newest: u.Newest, strays: u.Retained}, err
+}
+
+func (k *keyringKeeper) runRound(ctx context.Context, generation uint64) (keyringResult, error) {
 	if time.Since(k.scrubbedAt) >= keyringScrubInterval {
 		k.files.Scrub()
 		k.scrubbedAt = time.Now()
 	}
 	service := keyID(k.follower.Head().Service)
+	signer := k.reportSigner(service)
+	if signer == nil {
+		return k.expireStrays(ctx)
+	}
 	u, err := k.files.Update(ctx, k.record, generation, k.listKeyringSources(service)...)
 	if u == nil {
-		return nil, fmt.Errorf("the folder of the keyring: %w", err)
+		return keyringResult{}, fmt.Errorf("the folder of the keyring: %w", err)
 	}
 	for _, name := range u.Damaged {
 		k.follower.opts.Log.Warn("a file of the keyring was damaged, and a good one has taken its place",
 			"file", name)
 	}
 	wanted := keyring.Name{Era: k.record.Era, Generation: generation}
-	if err == nil && u.Newest.Compare(wanted) < 0 {
+	if err == nil && (u.Newest == nil || u.Newest.Compare(wanted) < 0) {
 		err = u.FetchErr
 	}
-	if failed := k.reportFiles(ctx, service, u.KeyringState); err == nil && failed != nil {
+	if failed := k.reportFiles(ctx, service, signer, u.KeyringState); err == nil && failed != nil {
 		err = fmt.Errorf("reporting the files of the keyring: %w", failed)
 	}
-	return u.Newest, err
+	return keyringResult{newest: u.Newest, strays: u.Foreign}, err
 }
 
 func (k *keyringKeeper) listKeyringSources(service string) (list []backup.KeyringSource) {
@@ -146,12 +181,8 @@ func (n keyringNode) FetchKeyring(ctx context.Context, name keyring.Name, size i
 }
 
 // reportFiles signs and sends a report if the service has another one of the member.
-func (k *keyringKeeper) reportFiles(ctx context.Context, service string,
+func (k *keyringKeeper) reportFiles(ctx context.Context, service string, signer *signer,
 	own backup.KeyringState) error {
-	signer, _ := k.chooseSigner() // statusReporter says why there is none
-	if _, hasNodes := k.listNodes(service); signer == nil || !hasNodes {
-		return nil
-	}
 	var status *keyring.Status
 	err := k.callAnyNode(ctx, service, func(ctx context.Context, c *nodeConn) (err error) {
 		status, err = c.Client.LocalKeyring(ctx)

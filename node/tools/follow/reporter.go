@@ -74,7 +74,8 @@ func (r *statusReporter) updateStatus(ctx context.Context) {
 	}
 	observed.Found = slices.Concat(observed.Found, r.observeSigner(s), r.driftAlerts(ctx))
 	kept := r.lastKeyring.Load()
-	s.Keyring, observed.Found = kept.newest, append(observed.Found, kept.alerts...)
+	s.Keyring, s.StrayKeyrings = kept.newest, kept.strays
+	observed.Found = append(observed.Found, kept.alerts...)
 	observed.HasPrimary = r.hasPrimary(ctx)
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return
@@ -246,7 +247,7 @@ func (r *statusReporter) logAlerts(raised, ended []alert.Alert) {
 // writeStatus replaces the file if more than its times has changed, or if it would soon be stale.
 func (r *statusReporter) writeStatus(s *Status) error {
 	content := fmt.Sprint(s.Verified, s.Remembered, s.Recorded, s.Lag, s.Sources, s.Recovery,
-		s.Doubts, s.Keyring)
+		s.Doubts, s.Keyring, s.StrayKeyrings)
 	for _, a := range s.AllAlerts() {
 		content += a.Text
 	}

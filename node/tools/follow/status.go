@@ -34,6 +34,8 @@ type Status struct {
 	SignsWith string `json:"signs_with,omitempty"`
 	// Keyring is the follower's newest file of the keyring, nil for none.
 	Keyring *keyring.Name `json:"keyring,omitempty"`
+	// StrayKeyrings are the files in its folder that it cannot report.
+	StrayKeyrings []keyring.Name `json:"stray_keyrings,omitempty"`
 	// Recovery says whether the follower approved a recovered service that is not open yet, or why
 	// not.
 	Recovery string `json:"recovery,omitempty"`

@@ -37,8 +37,6 @@ type WatchOptions struct {
 	AuthorityFile string
 	// NodeAuthorityFile is the same for the organisation's node.
 	NodeAuthorityFile string
-	// CopiesKeyring is for a follower that runs again and again, and so removes what has expired.
-	CopiesKeyring bool
 	// Exchanges are folders and addresses at which other followers have their roots.
 	Exchanges []string
 	// Interval is the time between two roots, and between two exchanges.

@@ -27,6 +27,8 @@ type Erasures struct {
 	Total      uint64 `json:"total"`
 	Incomplete uint64 `json:"incomplete"`
 	Limit      uint64 `json:"limit"`
+	// ByRecoveries counts those of Total whose keys were missing in a recovery.
+	ByRecoveries uint64 `json:"by_recoveries,omitempty"`
 	// RetainedBy has those who have not reported that their older keyrings are gone.
 	RetainedBy []Retainer `json:"retained_by,omitempty"`
 }
@@ -67,22 +69,27 @@ func (s *Summary) judgeKeyring(f *Facts, now time.Time) {
 		s.judgeKeyringDisks(k)
 	default:
 		s.Keyring = joinParts(s.judgeKeyringNodes(k), s.judgeKeyringCopies(k),
-			s.judgeErasures(f, now))
+			s.judgeErasures(f, now), s.judgeSubjects(k), describeUnsigned(k, now))
 	}
 }
 
 func (s *Summary) judgeMissingKeyring(k *keyring.Status) {
 	problem, condition := "no node has loaded its keyring", "if that lasts, "
-	switch gap := follow.FindKeyringGap(*k.Record, k.Nodes); {
+	gap := follow.FindKeyringGap(*k.Record, k.Nodes)
+	switch {
 	case gap == nil:
 		s.Keyring = "not loaded yet, although a node has a file of it"
 	case gap.Unknown != "":
 		s.Keyring = "not found yet: " + quote(gap.Unknown)
 	default:
-		s.Keyring, problem, condition = "LOST: no node has a file that fits", "its keyring is LOST", ""
+		s.Keyring, problem, condition = "LOST: no node has a file of it", "its keyring is LOST", ""
 	}
 	s.Keyring += "; calls on sealed data get 503"
 	s.report(NotReady, problem)
+	if gap == nil {
+		s.addTask("if that lasts, the primary's log says what it waits for")
+		return
+	}
 	s.addTask("%san operator has to copy the folder keyring of a follower or a backup beside a node's ledger; only if nobody has one, members give up the sealed data with %s",
 		condition, witness.KeyringGap{LossID: quote(k.Record.LossID())}.Vote())
 }
@@ -106,10 +113,14 @@ func (s *Summary) judgeKeyringDisks(k *keyring.Status) {
 	for _, n := range k.Nodes {
 		fault := "has a damaged file of the keyring"
 		task := "its operator has to check its log, and the disk of keyring.directory"
-		if n.DiskError {
+		switch {
+		case n.DiskError:
 			fault = "cannot read, write or remove its files of the keyring"
-			task += "; if the log calls backups.json damaged, remove that file, and run each backup again"
-		} else if len(n.Damaged) == 0 {
+		case len(n.Damaged) > 0:
+		case len(n.Foreign) > 0:
+			fault = "has the keyring of another service in its folder"
+			task = "its operator has to give each node its own keyring.directory, or delete " + n.Foreign[0].String() + " if that service is gone"
+		default:
 			continue
 		}
 		fault = "node " + shortIDs([]string{n.NodeID}) + " " + fault
@@ -141,14 +152,18 @@ func (s *Summary) judgeErasures(f *Facts, now time.Time) string {
 	k := f.Keyring
 	e := &Erasures{
 		Total: k.Erasures, Incomplete: k.Erasures - min(k.Completed, k.Erasures),
-		Limit: k.MaxErasures, RetainedBy: s.judgeRetainers(f, now),
+		Limit: k.MaxErasures, ByRecoveries: k.ErasedByRecoveries, RetainedBy: s.judgeRetainers(f,
+			now),
 	}
 	s.Erasures = e
 	text := escape.Plural(e.Total, "erasure", "erasures")
+	if e.ByRecoveries > 0 {
+		text += fmt.Sprintf(" (%d by a recovery whose keyring lacked those subjects)", e.ByRecoveries)
+	}
 	if e.Limit > 0 && e.Total >= e.Limit-e.Limit/10 {
 		text += fmt.Sprintf(" of at most %d", e.Limit)
 		s.report(Notice, "it can erase only "+
-			escape.Plural(e.Limit-min(e.Total, e.Limit), "more subject", "more subjects"))
+			escape.Plural(e.Limit-min(e.Total, e.Limit), "more subject", "more subjects")+" until its nodes are upgraded")
 	}
 	if e.Incomplete == 0 {
 		return text
@@ -163,6 +178,32 @@ func (s *Summary) judgeErasures(f *Facts, now time.Time) string {
 		text += "; older keyrings may be left with " + quote(strings.Join(names, ", "))
 	}
 	return text
+}
+
+// judgeSubjects warns from two thirds of the limit on, as the alert does.
+func (s *Summary) judgeSubjects(k *keyring.Status) string {
+	switch {
+	case k.MaxSubjects == 0 || 3*k.Subjects < 2*k.MaxSubjects:
+		return ""
+	case k.Subjects >= k.MaxSubjects:
+		s.report(NotReady, "its keyring takes no new subject")
+	default:
+		s.report(Notice, "its keyring fills up")
+	}
+	s.addTask("the app has to erase the subjects that it no longer needs, so that new ones get a key")
+	return fmt.Sprintf("%d of at most %d subjects", k.Subjects, k.MaxSubjects)
+}
+
+// describeUnsigned is advice, and no problem, since anybody can send such a report.
+func describeUnsigned(k *keyring.Status, now time.Time) string {
+	const shownFor = 7 * 24 * time.Hour
+	for _, n := range k.Nodes {
+		if at := time.Unix(n.UnsignedReportAt, 0); at.Unix() > 0 && now.Sub(at) < shownFor {
+			return "erasures do not wait for a backup that reported without a key at " +
+				at.UTC().Format(time.RFC3339) + ": if it is yours, upgrade its job"
+		}
+	}
+	return ""
 }
 
 // judgeRetainers warns only after the time for which keyring.Expired may retain a key.
@@ -183,10 +224,17 @@ func (s *Summary) judgeRetainers(f *Facts, now time.Time) (list []Retainer) {
 	for _, m := range f.Keyring.Members {
 		add(f.Organisations.MemberLabel(m.MemberID), m.RetainsSince,
 			"it has to run its follower, or to remove its older files and run `concordat gov report-keyring`")
+		for _, b := range m.Backups {
+			add(f.Organisations.MemberLabel(m.MemberID)+"'s backup "+quote(b.Label), b.RetainsSince,
+				"its owner has to run `concordat backup run`, or `concordat backup retire --label` if it is gone")
+		}
 	}
 	for _, n := range f.Keyring.Nodes {
 		node := f.Organisations.NodeLabel(n.NodeID)
 		add(node, n.RetainsSince, "its operator has to start it, or to mend its disk")
+		if f.Keyring.MaxSubjects > 0 {
+			continue // only a node of 0.5.0 knows backups by the nodes to which they report
+		}
 		add("a backup of "+node, n.BackupRetainsSince,
 			"its owner has to run `concordat backup run`, or `concordat backup retire` if it is gone")
 	}

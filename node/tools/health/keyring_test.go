@@ -39,6 +39,15 @@ func TestTheKeyringIsJudged(t *testing.T) {
 		{func(k *status) { k.Members[0].RetainsSince = due - 1 }, Notice, "bob may still have a key"},
 		{func(k *status) { k.Nodes[1].RetainsSince = due - 1 }, Notice, "node b may still have"},
 		{func(k *status) { k.Nodes[0].BackupRetainsSince = due - 1 }, Notice, "a backup of bob's node may"},
+		{func(k *status) {
+			k.Members[0].Backups = []keyring.BackupStatus{{Label: "nightly", RetainsSince: due - 1}}
+		}, Notice, "bob's backup nightly may"},
+		{func(k *status) { k.Nodes[1].Foreign = files }, Notice, "of another service"},
+		{func(k *status) { k.Nodes[1].UnsignedReportAt = now }, None, "reported without a key"},
+		{func(k *status) { k.ErasedByRecoveries = 2 }, None, "5 erasures (2 by a recovery"},
+		{func(k *status) { k.Subjects, k.MaxSubjects = 19, 30 }, None, "5 erasures"},
+		{func(k *status) { k.Subjects, k.MaxSubjects = 20, 30 }, Notice, "20 of at most 30 subjects"},
+		{func(k *status) { k.Subjects, k.MaxSubjects = 30, 30 }, NotReady, "takes no new subject"},
 		{func(k *status) { k.Erasures = 89 }, None, "89 erasures,"},
 		{func(k *status) { k.Erasures = 90 }, Notice, "only 10 more subjects"},
 	} {

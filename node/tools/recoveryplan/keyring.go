@@ -35,14 +35,23 @@ type KeyringFile struct {
 	Path string       `json:"path"`
 }
 
-// Newest returns the file that a recovery takes, nil if none is sure to have all keys.
+// Newest returns the file that a recovery takes, nil if there is none.
 func (k *Keyring) Newest() *KeyringFile {
-	for _, f := range slices.Backward(k.Files) {
-		if k.Fits(f.Name) {
-			return &f
+	if len(k.Files) == 0 {
+		return nil
+	}
+	return &k.Files[len(k.Files)-1]
+}
+
+// maxErased bounds the erasures of the files that are newer than the ledger. Each has a generation,
+// and so has each recovery.
+func (k *Keyring) maxErased() (count uint64) {
+	for _, f := range k.Files {
+		if first := k.Generation + min(f.Name.Era-k.Era, 1); f.Name.Era >= k.Era {
+			count = max(count, f.Name.Generation-min(first, f.Name.Generation))
 		}
 	}
-	return nil
+	return count
 }
 
 // readKeyring returns nil if a state needs none.
@@ -116,12 +125,12 @@ func (p *Plan) warnOfKeyring(k *Keyring, acceptsLoss bool) {
 		p.addNote("%s: members need --accept-keyring-loss too, and %s", lost, risk)
 	case f == nil:
 		p.warnUnsafe("%s: look for files keyring_%s_* in the folder keyring of every node, follower and backup, and name it with --keyring; if you recover with --accept-keyring-loss instead, %s", lost, k.ID, risk)
-	case f.Name.Era == k.Era && f.Name.Generation > k.Generation:
-		p.addNote("%s is newer than the ledger: a recovery with it honours up to %s that the ledger lacks, until %s",
-			f.Path, escape.Plural(f.Name.Generation-k.Generation, "erasure", "erasures"),
+	case k.maxErased() > 0:
+		p.addNote("%s is newer than the ledger: a recovery with it honours up to %s that the ledger lacks, until %s; `concordat status` then says how many subjects that has erased",
+			f.Path, escape.Plural(k.maxErased(), "erasure", "erasures"),
 			time.Unix(int64(f.Name.Time), 0).UTC().Format(time.RFC3339))
 	}
-	if n := len(k.Files); n > 0 && k.Files[n-1].Name.Era > k.Era {
-		p.addNote("%s is from after a later recovery, and may lack keys that this ledger needs: look for a copy of that service, or repeat its erasures once this one is open", k.Files[n-1].Path)
+	if len(k.Files) > 0 && k.Files[0].Name.Era > k.Era {
+		p.addNote("%s is from after a later recovery, and lacks the newest subjects if that began with a shorter ledger: name older files too, if there are any", k.Newest().Path)
 	}
 }

@@ -52,7 +52,7 @@ func TestAPlanNeedsAKeyringThatFits(t *testing.T) {
 		{planKeyring(Options{}, foreign, older), true, ""},
 		{planKeyring(Options{Keyrings: []string{filepath.Dir(olderFile)}}), true, ""},
 		{planKeyring(Options{}, newer, later, older), true, "honours up to 3 erasures"},
-		{planKeyring(Options{}, later), false, "from after a later recovery"},
+		{planKeyring(Options{}, later), true, "from after a later recovery"},
 		{planKeyring(Options{}, foreign), false, "--accept-keyring-loss"},
 		{planKeyring(Options{}, renamed), false, "is damaged"},
 		{planKeyring(Options{AcceptKeyringLoss: true}), true, "--keyring " + keyring.IDOf(fileKey) + "_5"},
@@ -69,7 +69,7 @@ func TestANodeGetsTheKeyringsOfAllCopies(t *testing.T) {
 	node, damaged := writeKeyring(t, fileKey, 5, 10)
 	fixture.Write(t, damaged, "torn")
 	own := filepath.Dir(damaged)
-	fixture.Write(t, filepath.Join(own, keyringTempName), "of an interrupted run")
+	fixture.Write(t, damaged+keyring.TempSuffix, "of an interrupted run")
 	fixture.Check(t, planKeyring(Options{}, node, backup, follower).Best.Keyring.CopyTo(own))
 	fixture.Equal(t, len(fixture.Must(os.ReadDir(own))(t)), 2)
 	fixture.Equal(t, string(fixture.File(t, damaged)), string(fixture.File(t, good)))

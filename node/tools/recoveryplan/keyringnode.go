@@ -12,12 +12,10 @@ import (
 	"time"
 
 	"concordat/ledger/base/atomicfile"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/chunk"
+	"concordat/ledger/keyring"
 )
-
-// keyringTempName is the name under which a node writes. So it removes what a power cut
-// leaves here.
-const keyringTempName = "keyring.tmp"
 
 // CopyTo puts each file into a node's folder, unless that has it whole. A nil keyring has no files.
 func (k *Keyring) CopyTo(dir string) error {
@@ -48,7 +46,7 @@ func (f KeyringFile) write(content []byte) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	temp, err := os.Create(filepath.Join(dir, keyringTempName))
+	temp, err := os.Create(f.Path + keyring.TempSuffix) // the node removes what a power cut leaves
 	if err != nil {
 		return err
 	}
@@ -72,15 +70,18 @@ const keyringLoadTimeout = 3 * time.Minute
 func (r *rehearsalRun) awaitKeyring(ctx context.Context) (text string, skipped bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, keyringLoadTimeout)
 	defer cancel()
+	var erased uint64
 	err = r.node.pollUntil(ctx, func(ctx context.Context) (bool, error) {
 		status, err := r.node.LocalKeyring(ctx)
 		if err != nil || status.Current == nil {
 			return false, err
 		}
+		erased = status.ErasedByRecoveries
 		return status.Current.ID == r.report.Copy.Keyring.ID, nil
 	})
 	if err != nil && ctx.Err() != nil {
 		err = fmt.Errorf("the service opens, but its node has not loaded the keyring: name a folder with other files of it with --keyring; the node's last words are: %s", r.node.lastLogLine())
 	}
-	return "the node loaded the keyring, with the key of each subject that is not erased", false, err
+	return "the node loaded the keyring; this recovery and earlier ones found no key for " +
+		escape.Plural(erased, "subject", "subjects"), false, err
 }

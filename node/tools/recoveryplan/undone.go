@@ -220,7 +220,7 @@ func (c *comparison) compareErasures() {
 	}
 	kept, later := readGeneration(c.kept), readGeneration(c.later)
 	if later > kept && (kept > 0 || !c.kept.isWhole) {
-		c.BringsBack = append(c.BringsBack, fmt.Sprintf("the data of up to %s, unless a node gets a keyring from after the erasure and before any later recovery: let the app erase again",
+		c.BringsBack = append(c.BringsBack, fmt.Sprintf("the data of up to %s, unless a node gets a keyring from after the erasure: let the app erase again",
 			escape.Plural(later-kept, "erased subject", "erased subjects")))
 	}
 }

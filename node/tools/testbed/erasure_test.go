@@ -132,8 +132,11 @@ func TestAnErasureCoversEveryVersionOfOneSubject(t *testing.T) {
 		"200 true,false,false,pending")
 	w.expect("/past", past, "200 undefined", txHeader, first)
 	w.expect("/read", `[t.get("b").byteLength, status("b").state]`, "200 0,none")
+	const hasKey = `["SECRET name", "b"].map(n => status(n)).map(s => [s.hasKey, "hasKey" in {...s}])`
+	w.expect("/read", hasKey, "200 false,false,true,false")
 
 	w.expect("/write/1", setSecret, "200 SECRET") // under a new key
+	w.expect("/read", hasKey, "200 true,true,true,false")
 	w.expect("/past", past, "200 undefined", txHeader, first)
 	w.expect("/read", `concordat.index.getSeqnos("t", subjectId("SECRET name"), 1,
 		ccf.consensus.getLastCommittedTxId().seqno).seqnos.length`, "200 2")

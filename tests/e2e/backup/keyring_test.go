@@ -98,7 +98,9 @@ func TestCopiesOfTheKeyring(t *testing.T) {
 	s.runSection("## Report your copies")
 	alice.Run("concordat gov report-keyring ../unmounted").Exits(1)
 	s.reportWithOfflineKey(bob)
-	bucket.mustRun(t, "run", cert, from...)
+	signed := append(slices.Clip(from), "--label", "bucket", "--reader-key", bob.Path("follower_privk.pem"))
+	bucket.mustRun(t, "run", cert, signed...)
+	s.checkStrangers(first)
 	firstFile := fixture.File(t, folder, "keyring", first.String())
 	s.runFourthRelease(folder, from)
 	s.awaitOnly(folder, first)
@@ -119,19 +121,21 @@ func TestCopiesOfTheKeyring(t *testing.T) {
 	s.awaitOnly(bob.Path("follower"), second)
 
 	// The nodes wait for the backup in the folder until it is retired.
-	bucket.mustRun(t, "run", cert, from...)
+	bucket.mustRun(t, "run", cert, signed...)
 	fixture.SlicesEqual(t, s.status().Nodes[0].BackupFiles, []keyring.Name{first, second})
 	alice.Run("concordat backup retire ../backup").Exits(4).PrintsStderr("still has files")
 	fixture.Check(t, os.RemoveAll(alice.Path("../restored/keyring")))
 	fixture.Check(t, os.RemoveAll(alice.Path("../backup/keyring")))
-	s.runSection("## Give up a copy", "../backup", "../backup --url "+from[1])
+	s.runSection("## Give up a copy")
 	s.awaitReport(alice, second)
 	fixture.SlicesEqual(t, s.status().Nodes[0].BackupFiles, []keyring.Name{second})
-	alice.Run("concordat backup retire ../backup").Exits(3).PrintsStderr("not all nodes")
+	alice.Run("concordat backup retire --label bucket").Exits(0).Prints("has no backup")
+	bob.Run("concordat backup retire --label bucket").Exits(0).Prints("no longer wait")
+	fixture.Equal(t, len(s.status().Nodes[0].BackupFiles), 0)
 	alice.Run("concordat backup verify ../backup").Exits(4).Prints("LOSES all sealed values")
 	alice.Run("concordat backup run ../backup").Exits(0)
 
-	// Files expire without a source, and a follower of folders takes the keyring beside them.
+	// Files expire without a source, and a follower that cannot report takes none.
 	orgs.CutPower(list)
 	for _, dir := range []string{folder, alice.Path("follower")} {
 		fixture.Write(t, filepath.Join(dir, "keyring", first.String()), firstFile)
@@ -141,11 +145,37 @@ func TestCopiesOfTheKeyring(t *testing.T) {
 	alice.Run("concordat follow --once").Exits(3)
 	alice.Run("concordat follow follower/ledger --uncommitted --to second --once --feed -").
 		Exits(0).Prints(keyring.GenerationKey)
-	for _, dir := range []string{folder, alice.Path("follower"), alice.Path("second")} {
+	for _, dir := range []string{folder, alice.Path("follower")} {
 		s.awaitOnly(dir, second)
 	}
-	fixture.Check(t, os.RemoveAll(alice.Path("second/keyring")))
 	alice.Run("concordat backup verify second").Exits(4).PrintsStderr("needs a keyring")
+	fixture.Check(t, os.Rename(filepath.Join(folder, "keyring"), alice.Path("second/keyring")))
+	alice.Run("concordat follow follower/ledger --uncommitted --to second --once").
+		Exits(0).PrintsStderr(second.String())
+	alice.Run("concordat follow status second").Prints("defeats later erasures")
+}
+
+// checkStrangers shows that only an organisation's key adds a backup, or withdraws one.
+func (s keyringService) checkStrangers(current keyring.Name) {
+	alice, stranger := s.orgs[0], orgs.New(s, "stranger")[0]
+	at := " https://" + alice.Address + " --service-cert " + alice.Path("ca_cert.pem")
+	stranger.Run("concordat follow" + at + " --to audit --once --allow virtual").Exits(0)
+	fixture.Fails(s, fixture.Err(os.Stat(stranger.Path("audit/keyring"))), os.ErrNotExist)
+	for _, key := range []string{"", " --reader-key " + s.orgs[1].Path("operator_privk.pem")} {
+		stranger.Run("concordat backup run copy --url" + at + key).Exits(0).PrintsStderr("cannot report")
+		stranger.Run("concordat backup retire --label bucket --url" + at + key).
+			Exits(0).PrintsStderr("withdraws no")
+	}
+	fixture.Check(s, s.node.ReportBackupKeyring(s.Context(), "bucket", keyring.Report{Current: current}))
+	stranger.Program = fixture.Must(revision.Build(fixture.Root(s), revision.Fifth, "./node/cmd/concordat"))(s)
+	stranger.Run("concordat backup run copy --url" + at).Exits(0)
+	stranger.Run("concordat backup retire gone --url" + at).Exits(0)
+	alice.Run("concordat status").Prints("reported without a key")
+	backups := 0
+	for _, m := range s.status().Members {
+		backups += len(m.Backups)
+	}
+	fixture.Equal(s, backups, 2, "the folder and the bucket")
 }
 
 // reportWithOfflineKey signs a report outside the command, as a vault does.

@@ -51,7 +51,6 @@ var kinds = []kind{
 	{"node-snapshot", `node/snapshots/` + snapshotFile, recovers | lasts | ordered},
 	{"node-model", `node/models/[0-9a-f-]+\.sealed`, recovers | lasts},
 	{"node-keyring", `node/` + keyringFile, recovers | lasts},
-	{"node-backup-reports", `node/keyring/backups\.json`, 0},
 	{"node-sealed-secret", `node/sealed/\d+\.sealed\.json`, ordered},
 	{"node-sealing-key", `node/virtual_sealing\.key`, 0},
 	{"node-state", `node/state/(spill|index|private)/(LOCK|\d+\.sst)`, 0},
@@ -110,9 +109,27 @@ func (f file) seqnos() (first, last ledger.Seqno) {
 	return first, last
 }
 
+// checkTableOfFiles compares the table in OPERATE.md with the nodes of the founder and a joiner.
+func checkTableOfFiles(t *testing.T, root string) {
+	_, table, _ := strings.Cut(string(fixture.File(t, fixture.Root(t), "docs/OPERATE.md")),
+		"| back it up? |\n|---|---|---|\n")
+	table, _, _ = strings.Cut(table, "\n\n")
+	var listed, found []string
+	for row := range strings.Lines(table) {
+		listed = append(listed, regexp.MustCompile(`[\w.]+`).FindAllString(strings.Split(row, "|")[1], -1)...)
+	}
+	for _, path := range walk(t, root, "alice/node", "bob/node") {
+		found = append(found, strings.Split(path, "/")[2])
+	}
+	slices.Sort(listed)
+	slices.Sort(found)
+	fixture.SlicesEqual(t, listed, slices.Compact(found), "the files in docs/OPERATE.md")
+}
+
 // findFiles walks the folders of the founder, of a joiner and of the backup. It returns their files
 // in groups, of each of which one stands for all.
 func findFiles(t *testing.T, root string) map[string][]file {
+	checkTableOfFiles(t, root)
 	groups := map[string][]file{}
 	for owner, folders := range [][]string{
 		{"alice/node", "alice/follower", "alice/follower.key", "backup"},

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"concordat/ledger/chunk"
@@ -45,7 +46,11 @@ func TestAMistakenErasureIsUndoneWithinTheGracePeriod(t *testing.T) {
 	vote("set_js_app --app " + filepath.Join(fixture.Root(t), appDir))
 	waitForKeyring(t, c)
 	fixture.Must(service.SendCommitted(t.Context(), c, "PUT", "/app/people/ann/notes/1", note))(t)
-	vote("trigger_ledger_chunk")
+	for range 12 { // ordinary writes fill a ledger file
+		fixture.Must(service.SendCommitted(t.Context(), c, "PUT", "/app/people/cy/notes/2",
+			strings.Repeat("x", 500_000)))(t)
+	}
+	fixture.Must(service.SendCommitted(t.Context(), c, "PUT", "/app/people/ben/notes/3", "lost"))(t)
 	awaitFollower()
 	erasure := fixture.Must(service.SendCommitted(t.Context(), c, "DELETE", "/app/people/ann", ""))(t)
 	fixture.Equal(t, fetchText(t, c, "ann/notes/1", nil), "erased")
@@ -76,4 +81,6 @@ func TestAMistakenErasureIsUndoneWithinTheGracePeriod(t *testing.T) {
 	alice.Run("concordat recover approve " + override).Exits(0).Prints("the service is open")
 	fixture.Equal(t, fetchText(t, alice.Client(), "ann/notes/1", nil), note)
 	fixture.Equal(t, fetchText(t, alice.Client(), "ann", nil), "none")
+	fixture.Equal(t, fetchText(t, alice.Client(), "ben/notes/3", nil), "unknown",
+		"an earlier write in the ledger file of the erasure")
 }

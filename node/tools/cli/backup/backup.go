@@ -45,7 +45,7 @@ const targetHelp = "A backup's location is a directory, or s3://BUCKET/PREFIX wi
 
 type runFlags struct {
 	ledger, snapshots, models, keyring []string
-	url, cert                          string
+	url, cert, label                   string
 	target                             targetFlags
 	limits                             lagLimits
 }
@@ -60,7 +60,7 @@ func (a app) runCmd() *cobra.Command {
 			"node may be running. Files that the service did not write are not copied, and the exit code is 4. Earlier copies stay. After\n" +
 			"an interruption, run the command again to continue. A model's file is encrypted, and is checked only against the digest in\n" +
 			"its name. If members voted set_erasure, a run also copies the keyring, removes its expired files, and reports the others\n" +
-			"to the nodes of --url.\n\n" +
+			"to the service, with the key of your follower or member. Without such a key it warns.\n\n" +
 			"The last lines say what the backup lacks. The exit code is 5 if the run could not copy the present, or cannot tell, as\n" +
 			"when the node knows no primary. With --max-missing or --max-age, it is 5 if the backup lacks more than they allow. The\n" +
 			"very last line names the newest snapshot, or says how to get one. While backup verify knows of damage, the exit code is 4.\n\n" + targetHelp,
@@ -86,6 +86,7 @@ func (a app) runCmd() *cobra.Command {
 		"address of a node to copy from, or of several, separated by commas; CONCORDAT_URL is the default if set")
 	f.target.addFlags(c, a.Env, &f.cert)
 	f.limits.addFlags(c)
+	f.addLabelFlag(c)
 	cmdutil.AddReaderFlag(c)
 	cmdutil.UseProfile(c)
 	return c
@@ -114,10 +115,16 @@ func (a app) runBackup(c *cobra.Command, f *runFlags, target string) error {
 		OnProgress: a.progressPrinter("copied"),
 		OnBusy:     func() { fmt.Fprintln(a.Err, "waiting for another run of this backup") },
 	}
-	backupID := f.target.backupID(c, target)
+	reporter, err := f.newReporter(c, target, cert)
+	if err != nil {
+		return err
+	}
+	if lacksKeyring(ctx, to) {
+		reporter.announce(ctx)
+	}
 	from, closeSource, err := a.openSource(ctx, f, cert, staging)
 	if err != nil {
-		err = a.finishKeyring(ctx, j, nil, err, f.url, backupID)
+		err = a.finishKeyring(ctx, j, nil, err, reporter)
 		return cmdutil.WithCopyExitCode(err)
 	}
 	defer closeSource()
@@ -128,7 +135,7 @@ func (a app) runBackup(c *cobra.Command, f *runFlags, target string) error {
 	defer stop()
 	j.From = from
 	r, err := j.Run(ctx)
-	err = a.finishKeyring(ctx, j, r, err, f.url, backupID)
+	err = a.finishKeyring(ctx, j, r, err, reporter)
 	if r != nil {
 		a.Warn(r.Warnings...)
 	}
@@ -139,13 +146,17 @@ func (a app) runBackup(c *cobra.Command, f *runFlags, target string) error {
 		}
 		return cmdutil.WithCopyExitCode(err)
 	}
+	return a.printRun(f, target, r)
+}
+
+func (a app) printRun(f *runFlags, target string, r *backup.Result) error {
 	now := time.Now()
 	out := &runReport{
 		target, r.Last.String(), r.Root.Hex(), r.ChunksEnd, r.Chunks, r.Bytes, r.Snapshot,
 		r.Waiting, r.Models, r.Newest.Seqno, snapshotWarning(r), newLagView(&r.Lag),
 		newKeyringView(r.Keyring),
 	}
-	err = a.Print(out, func(w io.Writer) {
+	err := a.Print(out, func(w io.Writer) {
 		out.writeText(w)
 		writeLag(w, &r.Lag, now)
 		writeSnapshot(w, r)

@@ -27,7 +27,7 @@ const readerFlag = "reader-key"
 // AddReaderFlag is for the commands whose main work needs files or metrics.
 func AddReaderFlag(c *cobra.Command) {
 	c.Flags().String(readerFlag, "",
-		"private key to present to a closed service; the default is CONCORDAT_READER_KEY, or the key of your follower, operator or member")
+		"private key to present to a closed service, or with a backup's report; the default is CONCORDAT_READER_KEY, or the key of your follower, operator or member")
 }
 
 // readerKeys reads no file until a service asks for a key.

@@ -62,7 +62,7 @@ func (f *watchFlags) findKeys(c *cobra.Command, dir string) error {
 func (a app) loadWatchOptions(f *watchFlags,
 	files credential.Reader) (o follow.WatchOptions, err error) {
 	o = f.WatchOptions
-	o.Registry, o.CopiesKeyring = a.FollowerRegistry(), true
+	o.Registry = a.FollowerRegistry()
 	for _, location := range o.Exchanges {
 		u, err := url.Parse(location)
 		if strings.Contains(location, "://") &&
@@ -201,6 +201,9 @@ func writeStatus(w io.Writer, s *follow.Status) {
 	}
 	if s.Keyring != nil {
 		line("its newest file of the keyring is %s", s.Keyring)
+	}
+	for _, name := range s.StrayKeyrings {
+		line("keyring/%s: %s", name, follow.StrayKeyringAdvice)
 	}
 	if s.Recorded > 0 {
 		line("your root of %d is recorded on the ledger", s.Recorded)

@@ -1,0 +1,85 @@
+package keyrings
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"concordat/governance/tables"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/soak"
+	"concordat/tests/sim/simfs"
+)
+
+// moment is the length of a history's ledger at some time, and its keyring then.
+type moment struct {
+	length int
+	file   sealedFile
+}
+
+// live returns the moments of a history with elections and power cuts.
+func (h *history) live() (moments []moment) {
+	h.vote(tables.ErasureRule{GraceSeconds: testGrace})
+	h.settle()
+	for step := range 7 {
+		for range h.random.IntN(8) {
+			if subject := fmt.Sprint(h.random.IntN(5)); h.random.IntN(5) < 2 {
+				h.erase(subject)
+			} else {
+				h.values = append(h.values, h.seal(subject))
+			}
+		}
+		if h.random.IntN(4) > 0 { // or else the fault drops those entries
+			h.settle()
+		}
+		if step%3 == 1 {
+			var disks []*simfs.FS
+			for _, n := range h.nodes {
+				disks = append(disks, n.disk.AfterPowerLoss(h.random))
+			}
+			h.recover(h.log[:h.committed], disks...)
+		} else {
+			h.elect(h.random.IntN(len(h.nodes)))
+		}
+		h.settle()
+		moments = append(moments, moment{len(h.log), h.currentFile()})
+	}
+	return moments
+}
+
+func TestEachLedgerRecoversWithEachKeyring(t *testing.T) {
+	honoured := 0
+	for seed := range soak.Choose(5, 300) {
+		h := &history{world: newWorld(t, seed)}
+		moments := h.live()
+		for _, ledger := range moments {
+			for _, ring := range moments {
+				honoured += h.checkPair(ledger, ring)
+			}
+		}
+	}
+	fixture.Equal(t, honoured > 0, true, "no keyring had an erasure that its ledger lacked")
+}
+
+// checkPair returns how many subjects only the keyring has erased.
+func (h *history) checkPair(ledger, ring moment) int {
+	w, disks := *h.world, []*simfs.FS{diskWith(ring.file), diskWith(ledger.file)}
+	w.recover(h.log[:ledger.length], disks[:1+h.random.IntN(2)]...)
+	w.settle()
+	var honoured []*entry
+	for _, v := range h.values {
+		e := h.findErasure(v, max(ledger.length, ring.length))
+		switch {
+		case !h.isInLog(v, ledger.length):
+		case e == nil:
+			w.expect(v, v.subject)
+		default:
+			w.expect(v, erased)
+			if int(e.id.Seqno) > ledger.length && !slices.Contains(honoured, e) {
+				honoured = append(honoured, e)
+			}
+		}
+	}
+	fixture.Equal(h, int(w.status().ErasedByRecoveries), len(honoured))
+	return len(honoured)
+}

@@ -1,0 +1,90 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"concordat/node/tools/cli/cmdutil"
+)
+
+func (a app) retireCmd() *cobra.Command {
+	var f runFlags
+	c := &cobra.Command{
+		Use:   "retire [PLACE]",
+		Short: "Tell the service that a backup has no keyring any more",
+		Long: "The service records which files of the keyring a backup has reported, and completes no later erasure until those are\n" +
+			"gone. If you will not run a backup again, delete its folder keyring, and run this command with your organisation's\n" +
+			"profile. Name the backup as its runs did, or only by the --label that status shows. The command deletes nothing.\n\n" + targetHelp,
+		Example: "  concordat backup retire /mnt/backup --url https://127.0.0.1:8000",
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) == 0 && f.label != "" {
+				return nil
+			}
+			return cmdutil.ExactArgs(1, "the location of the backup")(c, args)
+		},
+		RunE: func(c *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return a.retireBackup(c, &f, "")
+			}
+			if err := a.checkHasNoKeyring(c.Context(), &f, args[0]); err != nil {
+				return err
+			}
+			return a.retireBackup(c, &f, args[0])
+		},
+	}
+	c.Flags().StringVar(&f.url, "url", a.Env("CONCORDAT_URL"),
+		"address of a node, or of several, separated by commas; CONCORDAT_URL is the default if set")
+	c.Flags().StringVar(&f.cert, "service-cert", "service_cert.pem",
+		"certificate of the service as it is now")
+	f.addLabelFlag(c)
+	f.target.addStoreFlags(c, a.Env)
+	cmdutil.AddReaderFlag(c)
+	cmdutil.UseProfile(c)
+	return c
+}
+
+func (a app) checkHasNoKeyring(ctx context.Context, f *runFlags, target string) error {
+	store, err := f.target.openStore(a.Env, target, true) // the whole directory may be gone
+	if err != nil {
+		return err
+	}
+	files, err := store.List(ctx, "keyring")
+	if len(files) > 0 {
+		return cmdutil.Refused(fmt.Errorf("%s still has files of the keyring: make sure that another copy has one, and delete its folder keyring", target))
+	}
+	return err
+}
+
+func (a app) retireBackup(c *cobra.Command, f *runFlags, target string) error {
+	cert, err := cmdutil.ReadServiceCert(f.cert)
+	if err != nil {
+		return err
+	}
+	if f.url == "" {
+		return cmdutil.Usagef("name a node of the service: --url")
+	}
+	f.url = cmdutil.CurrentURL(c.Context(), c, f.url, cert)
+	reporter, err := f.newReporter(c, target, cert)
+	if err != nil {
+		return err
+	}
+	name := cmp.Or(target, f.label)
+	outcome := "the nodes no longer wait for " + name
+	switch err := reporter.report(c.Context(), nil); {
+	case errors.Is(err, errNoKey):
+		a.Warn("the command withdraws no organisation's report, since " + err.Error())
+		outcome = "the nodes wait for no backup that has run without a key"
+	case errors.Is(err, errOlderNode):
+		a.Warn(err.Error())
+	case err != nil:
+		return fmt.Errorf("the service was not told, so run the command again when it answers: %w", err)
+	case !reporter.last.WasKnown:
+		outcome = "your organisation has no backup with the label " + reporter.label
+	}
+	return a.Print(map[string]string{"retired": name}, func(w io.Writer) { fmt.Fprintln(w, outcome) })
+}
