@@ -11,8 +11,11 @@ import (
 // erasTable has the last generation of each earlier era of this ledger. Both are in decimal.
 const erasTable = "ccf.internal.concordat.keyring_eras"
 
-// MaxEraGenerations bounds the generations that an era adds for the subjects that it erases.
-const MaxEraGenerations = 10_000
+// eraEndsTable has the next leaf of each stripe at the end of an era, unless 0.5.0 ended that.
+const eraEndsTable = "ccf.internal.concordat.keyring_era_ends"
+
+// maxEraGenerations bounds the generations that an era adds for the subjects that it erases.
+const maxEraGenerations = 10_000
 
 // EndEra writes the first generation of the next era, which erases some subjects with its leaves.
 // An empty generation follows for each of them, so that the names of two files still bound the
@@ -22,9 +25,24 @@ func EndEra(tx *kv.Tx, era, millis uint64, leaves keyring.Spans, erased uint64) 
 	p := NewestPuncture(tx)
 	p.Millis, p.Erasures = max(p.Millis, millis), p.Erasures+erased
 	p.append(tx, leaves)
-	for range min(erased, MaxEraGenerations) {
+	for range min(erased, maxEraGenerations) {
 		p.append(tx, nil)
 	}
+}
+
+// ReadEraEnds returns those of all eras, the oldest first.
+func ReadEraEnds(tx *kv.Tx) (ends []keyring.EraEnd) {
+	tx.Map(eraEndsTable).Range(kv.Range{}, func(key, row []byte) bool {
+		ends = append(ends, keyring.EraEnd{Era: numberAt(key, 0), Next: numberAt(row, 0)})
+		return true
+	})
+	return ends
+}
+
+// LeavesAfter returns the rest of a stripe.
+func LeavesAfter(end keyring.EraEnd) keyring.Span {
+	s := stripe{index: end.Next >> (epochBits + counterBits)}
+	return keyring.Span{From: end.Next, To: s.firstLeaf(1 << epochBits)}
 }
 
 func decimal(n uint64) []byte { return strconv.AppendUint(nil, n, 10) }

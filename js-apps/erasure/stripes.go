@@ -71,6 +71,9 @@ func EraAfter(punctured keyring.Spans, view ledger.View) uint64 {
 func MoveStripes(tx *kv.Tx, era uint64, view ledger.View) (skipped keyring.Spans) {
 	for index := range uint64(stripes) {
 		s := readStripe(tx, index)
+		if s.era != 0 {
+			tx.Map(eraEndsTable).Put(appendNumbers(nil, s.era, index), appendNumbers(nil, s.next))
+		}
 		s.era = era
 		span, _ := s.moveTo(view) // Union drops an empty one
 		s.write(tx)

@@ -42,6 +42,40 @@ type File struct {
 	// Service is ServiceDigest of the service that wrote the file.
 	Service [sha256.Size]byte
 	Ring    *Ring
+	// EraEnds is the history of the ring. Files of 0.5.0 have none.
+	EraEnds []EraEnd
+}
+
+// EraEnd is the first leaf of a stripe that was unused when a recovery ended an era. The ring lacks
+// the leaves from there on, although it has not erased the subjects that a longer ledger has there.
+type EraEnd struct {
+	Era  uint64
+	Next Leaf
+}
+
+// eraEndMark begins the seed of a row that is an EraEnd. Such a row stands for a leaf that no
+// subject ever gets, so nodes of 0.5.0 read it and puncture it.
+const eraEndMark = "the end of era: "
+
+func (e EraEnd) asSubtree(index int) subtree {
+	seed := binary.BigEndian.AppendUint64([]byte(eraEndMark), e.Era)
+	return subtree{first: Leaf(index), seed: Secret(binary.BigEndian.AppendUint64(seed, e.Next))}
+}
+
+// cutEraEnds takes them from the beginning of a parsed ring.
+func (r *Ring) cutEraEnds() (ends []EraEnd) {
+	for ; len(r.subtrees) > 0; r.subtrees = r.subtrees[1:] {
+		row, ok := bytes.CutPrefix(r.subtrees[0].seed[:], []byte(eraEndMark))
+		if !ok {
+			break
+		}
+		ends = append(ends, EraEnd{binary.BigEndian.Uint64(row), binary.BigEndian.Uint64(row[8:])})
+	}
+	return ends
+}
+
+func (t subtree) appendRow(file []byte) []byte {
+	return append(append(binary.BigEndian.AppendUint64(file, t.first), t.height), t.seed[:]...)
 }
 
 // ServiceDigest returns what stands in a file for the id of a service's key.
@@ -69,11 +103,15 @@ func publicKeyID(public []byte) string {
 func (f *File) Seal(fileKey Secret) []byte {
 	public, private := signingKeys(fileKey)
 	file := append([]byte(magic+f.Name.String()+"\n"), public...)
-	file = slices.Grow(file, minSignedSize+f.Ring.Len()*subtreeSize+ed25519.SignatureSize)
+	rows := len(f.EraEnds) + f.Ring.Len()
+	file = slices.Grow(file, minSignedSize+rows*subtreeSize+ed25519.SignatureSize)
 	ivAt, bodyAt := len(file), len(file)+aes.BlockSize
 	file = append(append(file, make([]byte, aes.BlockSize)...), f.Service[:]...)
+	for i, end := range f.EraEnds {
+		file = end.asSubtree(i).appendRow(file)
+	}
 	for _, t := range f.Ring.subtrees {
-		file = append(append(binary.BigEndian.AppendUint64(file, t.first), t.height), t.seed[:]...)
+		file = t.appendRow(file)
 	}
 	ivKey := fileKey.derive(labelIV)
 	mac := hmac.New(sha256.New, ivKey[:])
@@ -152,7 +190,8 @@ func Open(file []byte, fileKey Secret) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &File{Name: name, Service: [sha256.Size]byte(body), Ring: ring}, nil
+	ends := ring.cutEraEnds()
+	return &File{Name: name, Service: [sha256.Size]byte(body), Ring: ring, EraEnds: ends}, nil
 }
 
 func parseRing(rows []byte) (*Ring, error) {

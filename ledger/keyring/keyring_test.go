@@ -137,3 +137,14 @@ func TestAKeyIsRetainedForItsGracePeriodAndLittleLonger(t *testing.T) {
 		}
 	}
 }
+
+func TestTheEndOfAnEraIsARowOfAnUnusedLeaf(t *testing.T) {
+	f := File{
+		Name: Name{ID: IDOf(Secret{})}, Ring: NewRing(Secret{}).Puncture(Spans{{0, 9}}),
+		EraEnds: []EraEnd{{1, 2}, {3, 4}},
+	}
+	fixture.DeepEqual(t, fixture.Must(Open(f.Seal(Secret{}), Secret{}))(t), &f)
+	const seven = "\x00\x00\x00\x00\x00\x00\x00"
+	fixture.Equal(t, string(f.EraEnds[1].asSubtree(1).appendRow(nil)),
+		seven+"\x01\x00the end of era: "+seven+"\x03"+seven+"\x04")
+}

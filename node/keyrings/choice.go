@@ -3,7 +3,6 @@
 package keyrings
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -30,91 +29,118 @@ func (k *Keeper) chooseFile(ctx context.Context, nodes []keyring.NodeStatus,
 	tx := k.cfg.Ledger().Begin()
 	unneeded, trusted := k.committed.unneededLeaves(tx), trustedNodes(tx)
 	tx.Release()
-	offers := k.listOffers(nodes)
-	file, missed := k.mergeFiles(ctx, offers, unneeded)
-	isIncomplete := false
+	found := k.compareFiles(ctx, k.listOffers(nodes), unneeded)
+	isWhole, isIncomplete := found.isWhole(), false
 	for _, id := range trusted {
 		i := slices.IndexFunc(nodes, func(n keyring.NodeStatus) bool { return n.NodeID == id })
 		isIncomplete = isIncomplete || i < 0 || nodes[i].Silent || nodes[i].DiskError ||
-			nodes[i].Loaded && file == nil ||
-			file != nil && slices.ContainsFunc(nodes[i].Damaged, k.committed.isBehind)
+			nodes[i].Loaded && !isWhole ||
+			isWhole && slices.ContainsFunc(nodes[i].Damaged, k.committed.isBehind)
 	}
 	switch {
-	case file == nil && len(missed) > 0, slices.ContainsFunc(missed, k.committed.isBehind):
+	case !isWhole && len(found.missed) > 0, slices.ContainsFunc(found.missed, k.committed.isBehind):
 		return nil, errNotSent
-	case file != nil:
-		if (isIncomplete || k.search.wasLost) &&
-			k.search.timeSinceFound(file.Name, k.cfg.Now()) < gatherTimeout {
-			return nil, errGathering
-		}
-		return file, nil
-	case isIncomplete:
+	case !isWhole && isIncomplete:
 		return nil, errIncomplete
-	case len(offers) > 0:
-		return k.chooseOfOtherBranches(ctx, offers)
-	case !acceptsLoss:
+	case found.best == nil && acceptsLoss:
+		return nil, nil
+	case found.best == nil:
 		k.search.wasLost = true
 		return nil, errLost
-	}
-	return nil, nil
-}
-
-// mergeFiles returns the newest file, without the keys that the newest of another era lacks. It
-// passes over files of other branches. It also returns those that it could not read.
-func (k *Keeper) mergeFiles(ctx context.Context, offers []offer,
-	unneeded keyring.Spans) (merged *keyring.File, missed []keyring.Name) {
-	var lastEra uint64
-	for _, o := range offers {
-		if k.search.ofOtherBranch[o.name] > 0 ||
-			merged != nil && (o.name.Era == lastEra || !k.committed.isBehind(o.name)) {
-			continue
-		}
-		file, err := k.openOffer(ctx, o)
-		if err != nil {
-			missed = append(missed, o.name)
-			continue
-		}
-		missed = slices.DeleteFunc(missed, func(n keyring.Name) bool { return n == o.name })
-		punctured := file.Ring.Punctured()
-		switch lacking := punctured.Without(unneeded).Count(); {
-		case lacking > 0 && !k.committed.couldBecome(file.Name, punctured, lacking):
-			k.noteOtherBranch(o.name, lacking)
-		case merged == nil:
-			merged, lastEra = file, o.name.Era
-		default:
-			merged.Ring, lastEra = merged.Ring.Puncture(punctured), o.name.Era
-		}
-	}
-	return merged, missed
-}
-
-// couldBecome reports whether later erasures explain a file that lacks the keys of some subjects. A
-// rehearsal from an older ledger drops the keys of all later subjects, and has erased none of them.
-func (c *committedState) couldBecome(file keyring.Name, punctured keyring.Spans,
-	lacking uint64) bool {
-	least := c.generation + min(lacking, erasure.MaxEraGenerations)
-	if file.Era != c.record.Era {
-		least++
-	}
-	return c.isBehind(file) && file.Generation >= least && len(c.punctured.Without(punctured)) == 0
-}
-
-func (k *Keeper) noteOtherBranch(name keyring.Name, lacking uint64) {
-	if k.search.ofOtherBranch == nil {
-		k.search.ofOtherBranch = map[keyring.Name]uint64{}
-	}
-	k.search.ofOtherBranch[name] = lacking
-	k.cfg.Log.Warn("a file of the keyring is from another recovery of this service, and is used only if there is no other",
-		"file", name.String(), "lacks_subjects", lacking)
-}
-
-// chooseOfOtherBranches returns the file that lacks the fewest keys.
-func (k *Keeper) chooseOfOtherBranches(ctx context.Context, offers []offer) (*keyring.File, error) {
-	best := slices.MinFunc(offers, func(a, b offer) int {
-		return cmp.Compare(k.search.ofOtherBranch[a.name], k.search.ofOtherBranch[b.name])
-	})
-	if k.search.timeSinceFound(best.name, k.cfg.Now()) < gatherTimeout {
+	case (isIncomplete || k.search.wasLost || !isWhole) &&
+		k.search.timeSinceFound(found.best.name, k.cfg.Now()) < gatherTimeout:
 		return nil, errGathering
 	}
-	return k.openOffer(ctx, best)
+	file, err := k.openOffer(ctx, *found.best)
+	if err != nil {
+		delete(k.search.lacks, found.best.name) // the next round asks the other nodes too
+		return nil, errNotSent
+	}
+	file.Ring = file.Ring.Puncture(found.erased)
+	return file, nil
+}
+
+// missingKeys are the keys of a ledger's subjects that a file lacks.
+type missingKeys struct {
+	erased keyring.Spans
+	// dropped counts the others. A recovery of a shorter ledger, such as a rehearsal, drops the
+	// keys of all later subjects.
+	dropped uint64
+}
+
+// comparison is what the files of all nodes add up to.
+type comparison struct {
+	// best is the newest of those that have dropped the fewest keys, nil if there is no file.
+	best    *offer
+	dropped uint64
+	erased  keyring.Spans  // by any of them
+	missed  []keyring.Name // could not be read
+}
+
+func (c *comparison) isWhole() bool { return c.best != nil && c.dropped == 0 }
+
+func (k *Keeper) compareFiles(ctx context.Context, offers []offer,
+	unneeded keyring.Spans) (c comparison) {
+	var lastEra uint64
+	for _, o := range offers {
+		if c.isWhole() && (o.name.Era == lastEra || !k.committed.isBehind(o.name)) {
+			continue // it has no further erasure
+		}
+		lacks, err := k.examineFile(ctx, o, unneeded)
+		if err != nil {
+			c.missed = append(c.missed, o.name)
+			continue
+		}
+		c.missed = slices.DeleteFunc(c.missed, func(n keyring.Name) bool { return n == o.name })
+		c.erased, lastEra = c.erased.Union(lacks.erased...), o.name.Era
+		if c.best == nil || lacks.dropped < c.dropped {
+			c.best, c.dropped = &o, lacks.dropped
+		}
+	}
+	return c
+}
+
+func (k *Keeper) examineFile(ctx context.Context, o offer,
+	unneeded keyring.Spans) (missingKeys, error) {
+	if lacks, ok := k.search.lacks[o.name]; ok {
+		return lacks, nil
+	}
+	file, err := k.openOffer(ctx, o)
+	if err != nil {
+		return missingKeys{}, err
+	}
+	lacking := file.Ring.Punctured().Without(unneeded)
+	erased := k.committed.erasedBy(file, lacking)
+	if k.search.lacks == nil {
+		k.search.lacks = map[keyring.Name]missingKeys{}
+	}
+	k.search.lacks[o.name] = missingKeys{erased, lacking.Count() - erased.Count()}
+	return k.search.lacks[o.name], nil
+}
+
+// erasedBy returns those of the leaves that a file lacks which were given before its history and
+// the ledger's parted. An older file has only erasures that members have undone.
+func (c *committedState) erasedBy(file *keyring.File, lacking keyring.Spans) keyring.Spans {
+	if !c.isBehind(file.Name) {
+		return nil
+	}
+	if c.isOfEra(file) {
+		return lacking
+	}
+	var unknown keyring.Spans
+	var common uint64 // the last era of both
+	for _, end := range slices.Backward(file.EraEnds) {
+		isSame := func(own keyring.EraEnd) bool { return own.Era == end.Era }
+		if common == 0 && (end.Era == c.record.Era || slices.ContainsFunc(c.eraEnds, isSame)) {
+			common = end.Era
+		}
+		if end.Era == common {
+			unknown = unknown.Union(erasure.LeavesAfter(end))
+		}
+	}
+	// Of 0.5.0 only this is known: each erasure has a generation, and so has the recovery.
+	if common == 0 && file.Name.Generation <= c.generation+lacking.Count() {
+		return nil
+	}
+	return lacking.Without(unknown)
 }

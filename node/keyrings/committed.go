@@ -41,6 +41,7 @@ type committedState struct {
 	generation uint64
 	millis     uint64 // the time of that generation
 	punctured  keyring.Spans
+	eraEnds    []keyring.EraEnd
 	// census is of the newest state. It is nil while the rest has yet to reach the commit.
 	census *erasure.Census
 }
@@ -57,7 +58,10 @@ func (c committedState) advance(l Ledger) (next committedState, leaves keyring.S
 	if recordSeqno > committed {
 		return c, nil, nil
 	}
-	c.record, _ = keyring.ReadRecord(tx)
+	era := c.record.Era
+	if c.record, _ = keyring.ReadRecord(tx); c.record.Era != era {
+		c.eraEnds = erasure.ReadEraEnds(tx)
+	}
 	c.secrets = readSecrets(tx)
 	var spans []keyring.Span
 	c.census = nil

@@ -314,6 +314,23 @@ func TestANodeRemovesOnlyTheFilesOfItsService(t *testing.T) {
 	fixture.Equal(t, w.status().Completed, 1)
 }
 
+func TestAKeyringThatTheFifthReleaseReplacedHoldsUpErasures(t *testing.T) {
+	w := newEnabledWorld(t)
+	replaced := w.currentFile()
+	w.recover(w.log)
+	w.acceptLoss()
+	record := w.status().Record
+	record.Replaces = ""
+	w.write(record.Write)
+	w.seal("ann")
+	w.erase("ann")
+	w.settle()
+	w.nodes[1].putFile(replaced)
+	w.report("alice")
+	w.report("bob")
+	fixture.Equal(t, w.status().Completed, 0)
+}
+
 func TestANodeDoesNotAnswerForRenamedFiles(t *testing.T) {
 	w := newEnabledWorld(t)
 	w.nodes[2].disk.Put(testDir+"/copy", w.currentFile().content)

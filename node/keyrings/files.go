@@ -44,6 +44,7 @@ func (k *Keeper) replaceFile() error {
 	if name != files.current.name && age >= rewriteInterval(len(files.current.content)) {
 		file := keyring.File{
 			Name: name, Service: keyring.ServiceDigest(k.committed.record.Service), Ring: k.ring,
+			EraEnds: k.committed.eraEnds,
 		}
 		files.previous, files.replacedAt = files.current, now
 		files.current = sealedFile{name, file.Seal(k.committed.secrets.fileKey)}

@@ -10,8 +10,8 @@ func TestMutations(t *testing.T) {
 	mutant.Gate(t, []mutant.Bug{
 		{"puncture before the commit", "node/keyrings/committed.go", "!ok || seqno > committed", "!ok || seqno == 0"},
 		{"load an older file as it is", "node/keyrings/search.go", "file.Ring.Puncture(c.punctured)", "file.Ring"},
-		{"believe the file of another branch", "node/keyrings/choice.go", "lacking > 0 &&", "false &&"},
-		{"believe only the newest era", "node/keyrings/choice.go", "merged.Ring.Puncture(punctured)", "merged.Ring"},
+		{"believe the file of another branch", "node/keyrings/choice.go", "lacking.Without(unknown)", "lacking"},
+		{"believe only the newest era", "node/keyrings/choice.go", "file.Ring.Puncture(found.erased)", "file.Ring"},
 		{"remove the file of another service", "node/keyrings/folder.go", "!record.Owns(name)", "false"},
 		{"prefer the older file", "node/keyrings/search.go", "b.name.Compare(a.name)", "a.name.Compare(b.name)"},
 		{"retain rolled-back keys", "js-apps/erasure/subjects.go", "keyring.Spans{skipped}", "keyring.Spans{skipped}[:0]"},

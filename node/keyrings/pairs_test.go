@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"concordat/governance/tables"
+	"concordat/ledger/keyring"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/soak"
 	"concordat/tests/sim/simfs"
@@ -82,4 +83,52 @@ func (h *history) checkPair(ledger, ring moment) int {
 	}
 	fixture.Equal(h, int(w.status().ErasedByRecoveries), len(honoured))
 	return len(honoured)
+}
+
+// Another recovery has begun before Bob came and Cy was erased, and has gone on for a while.
+func TestAnotherBranchErasesOnlyWhatItHasErased(t *testing.T) {
+	for _, powerCuts := range []int{0, 1} { // of the real service
+		w := newEnabledWorld(t)
+		restart := func(log []*entry, files ...sealedFile) {
+			w.recover(log, diskWith(files...))
+			w.outwait()
+		}
+		first, ann, cy := w.currentFile(), w.seal("ann"), w.seal("cy")
+		short, bob := w.log, w.seal("bob")
+		w.erase("cy")
+		for range powerCuts {
+			restart(w.log, first)
+		}
+		long := w.log
+		restart(short, first)
+		w.erase("ann")
+		for range 5 {
+			restart(w.log, w.currentFile())
+		}
+		restart(long, first, w.currentFile())
+		w.expect(ann, erased)
+		w.expect(cy, erased)
+		w.expect(bob, "bob")
+	}
+}
+
+func TestAFileWithoutEraEndsIsJudgedByItsGeneration(t *testing.T) {
+	for _, want := range []string{"ann", erased} {
+		w := newEnabledWorld(t)
+		first, before := w.currentFile(), w.log
+		ann := w.seal("ann")
+		ledger := w.log
+		if want == erased {
+			w.erase("ann")
+			before = w.log
+		}
+		w.recover(before, diskWith(first))
+		w.settle()
+		key := w.leader().committed.secrets.fileKey
+		file := fixture.Must(keyring.Open(w.currentFile().content, key))(t)
+		file.EraEnds = nil
+		w.recover(ledger, diskWith(first, sealedFile{file.Name, file.Seal(key)}))
+		w.settle()
+		w.expect(ann, want)
+	}
 }

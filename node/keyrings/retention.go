@@ -28,7 +28,7 @@ func (r retention) oldestOf(files ...keyring.Name) uint64 {
 	oldest := r.newest
 	for _, name := range files {
 		switch last, hasEnded := erasure.LastGenerationOf(r.tx, name.Era); {
-		case !r.record.Owns(name) && !hasEnded: // it is another service's
+		case !r.record.Owns(name) && !hasEnded: // 0.5.0 names replaced keyrings only by their eras
 		case name.Era == r.record.Era:
 			oldest = min(oldest, name.Generation)
 		default:
@@ -49,7 +49,7 @@ func (r retention) oldestOfNode(n keyring.NodeStatus) uint64 {
 	if n.Current == nil || n.DiskError {
 		return 0
 	}
-	return min(r.oldestOf(*n.Current), r.oldestOf(slices.Concat(n.Files, n.Damaged)...))
+	return min(r.oldestOf(*n.Current), r.oldestOf(slices.Concat(n.Files, n.Damaged, n.Foreign)...))
 }
 
 // hasErasures reports whether a subject was erased after one generation, and up to another.

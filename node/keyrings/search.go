@@ -21,8 +21,8 @@ type fileSearch struct {
 	proposed *keyring.File
 	// unfit has the leaves that files lacked, so that those are not fetched again.
 	unfit map[keyring.Name]keyring.Spans
-	// ofOtherBranch is the same for a new era, with the number of those leaves.
-	ofOtherBranch map[keyring.Name]uint64
+	// lacks is the same for a new era, and has all files that were read.
+	lacks map[keyring.Name]missingKeys
 	// foundAt has the time at which a file was first the best one for a new era.
 	foundAt map[keyring.Name]time.Time
 	// wasLost: no node had a file, so any later one is being copied in by hand.

@@ -174,6 +174,7 @@ func (p *Pruner) checkOwn(path string) error {
 	}
 	l, err := loadFile(chunk.OS, path, path)
 	if err != nil {
+		p.OnBadSnapshot(filepath.Base(path))
 		return err
 	}
 	defer l.Close()

@@ -64,6 +64,14 @@ func TestTheSnapshotsOfAnotherServiceStay(t *testing.T) {
 	fixture.Contains(t, k.log.String(), "another service")
 }
 
+func TestAnOldSnapshotThatNamesNoServiceGoesToTheScrubber(t *testing.T) {
+	k := newPrunerFixture(t)
+	fixture.Write(t, filepath.Join(k.Snapshots, "snapshot_1_2.committed"), "torn")
+	k.MaxSnaps = new(uint64(1))
+	k.Prune(t.Context())
+	fixture.Equal(t, k.suspect, "snapshot_1_2.committed")
+}
+
 // TestOldSnapshotsArePruned: old snapshots are removed, but none while the newest is not good.
 func TestOldSnapshotsArePruned(t *testing.T) {
 	k := newPrunerFixture(t)

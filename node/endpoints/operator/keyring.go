@@ -96,9 +96,11 @@ func (h *handlers) reportKeyringFiles(c *frontend.Context) error {
 	}
 	id, _ := c.Query.Lookup("backup")
 	label, hasLabel := c.Query.Lookup("label")
+	// Any member can name a key for its follower, also one that another organisation holds.
+	meant, _ := c.Query.Lookup("member")
 	var recorded nodeapi.BackupRecorded
 	switch member := readers.MemberOf(c.Tx(), c.PeerCertificate()); {
-	case member != "":
+	case member != "" && member == cmp.Or(meant, member):
 		recorded.WasKnown, err = keyrings.RecordBackup(c.Tx(), member, cmp.Or(label, id),
 			c.Req.Body)
 	case hasLabel:

@@ -133,7 +133,7 @@ func (r *jobRun) copyKeyring(ctx context.Context) error {
 		}
 		for _, name := range u.Foreign {
 			r.result.Warnings = append(r.result.Warnings,
-				name.String()+" is another service's, and never expires here: move it away")
+				name.String()+" is not the ledger's keyring, and never expires here: delete it if members have replaced it, or else give it back to its service")
 		}
 		if u.FetchErr != nil {
 			r.result.Warnings = append(r.result.Warnings, fmt.Sprintf(

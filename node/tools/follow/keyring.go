@@ -44,8 +44,8 @@ type keyringResult struct {
 	alerts []alert.Alert
 }
 
-// StrayKeyringAdvice is about a file of the keyring that no report names.
-const StrayKeyringAdvice = "this follower cannot report that file, which defeats later erasures: delete it, unless it is the last copy"
+// StrayKeyringAdvice is about a file of the keyring that the follower does not look after.
+const StrayKeyringAdvice = "that file never expires here, and defeats later erasures: delete it, unless it is another service's or the last copy"
 
 // keyringKeeper runs the rounds. One goroutine uses it.
 type keyringKeeper struct {
@@ -102,7 +102,7 @@ func (k *keyringKeeper) keepKeyring(ctx context.Context, isLast bool) {
 func (k *keyringKeeper) reportSigner(service string) *signer {
 	var isMember bool
 	k.follower.State(func(tx *kv.Tx) { isMember = tables.MemberCerts.Has(tx, k.memberID()) })
-	if _, hasNodes := k.listNodes(service); !isMember || !hasNodes {
+	if _, hasNodes := k.listNodes(service); !isMember || !hasNodes || k.opts.IsOneTime {
 		return nil
 	}
 	signer, _ := k.chooseSigner() // statusReporter says why there is none

@@ -129,7 +129,7 @@ func TestCopiesOfTheKeyring(t *testing.T) {
 	s.runSection("## Give up a copy")
 	s.awaitReport(alice, second)
 	fixture.SlicesEqual(t, s.status().Nodes[0].BackupFiles, []keyring.Name{second})
-	alice.Run("concordat backup retire --label bucket").Exits(0).Prints("has no backup")
+	alice.Run("concordat backup retire --label bucket").Exits(4).PrintsStderr("has no backup")
 	bob.Run("concordat backup retire --label bucket").Exits(0).Prints("no longer wait")
 	fixture.Equal(t, len(s.status().Nodes[0].BackupFiles), 0)
 	alice.Run("concordat backup verify ../backup").Exits(4).Prints("LOSES all sealed values")
@@ -150,9 +150,9 @@ func TestCopiesOfTheKeyring(t *testing.T) {
 	}
 	alice.Run("concordat backup verify second").Exits(4).PrintsStderr("needs a keyring")
 	fixture.Check(t, os.Rename(filepath.Join(folder, "keyring"), alice.Path("second/keyring")))
+	alice.Run("concordat follow status second").Prints("defeats later erasures")
 	alice.Run("concordat follow follower/ledger --uncommitted --to second --once").
 		Exits(0).PrintsStderr(second.String())
-	alice.Run("concordat follow status second").Prints("defeats later erasures")
 }
 
 // checkStrangers shows that only an organisation's key adds a backup, or withdraws one.
@@ -160,7 +160,11 @@ func (s keyringService) checkStrangers(current keyring.Name) {
 	alice, stranger := s.orgs[0], orgs.New(s, "stranger")[0]
 	at := " https://" + alice.Address + " --service-cert " + alice.Path("ca_cert.pem")
 	stranger.Run("concordat follow" + at + " --to audit --once --allow virtual").Exits(0)
-	fixture.Fails(s, fixture.Err(os.Stat(stranger.Path("audit/keyring"))), os.ErrNotExist)
+	stranger.Run("concordat follow" + at + " --to signed --once --allow virtual --member-cert " +
+		alice.Path("member_cert.pem") + " --member-key " + alice.Path("member_privk.pem")).Exits(0)
+	fixture.SlicesEqual(s, fixture.Must(filepath.Glob(stranger.Path("*/keyring")))(s), nil)
+	alice.Run("concordat backup run ../other --reader-key ../bob/follower_privk.pem").
+		Exits(0).PrintsStderr("cannot report")
 	for _, key := range []string{"", " --reader-key " + s.orgs[1].Path("operator_privk.pem")} {
 		stranger.Run("concordat backup run copy --url" + at + key).Exits(0).PrintsStderr("cannot report")
 		stranger.Run("concordat backup retire --label bucket --url" + at + key).

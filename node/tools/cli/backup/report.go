@@ -40,6 +40,8 @@ type keyringReporter struct {
 	cert []byte
 	// id is what nodes of 0.5.0 know the backup by.
 	id, label string
+	// member is that of the profile, "" without one.
+	member string
 	// isAnnounced: it has reported a file before the backup had any.
 	isAnnounced bool
 	last        nodeapi.BackupRecorded
@@ -55,6 +57,10 @@ var notInLabel = regexp.MustCompile(`[^\w.]+`)
 func (f *runFlags) newReporter(c *cobra.Command, target string,
 	cert []byte) (*keyringReporter, error) {
 	r := &keyringReporter{urls: f.url, cert: cert, id: f.target.backupID(c, target)}
+	if p := cmdutil.ActiveProfile(c); p != nil && p.MemberCert != "" {
+		own, _ := cmdutil.CredentialReader(c).ReadCert(p.MemberCert) // a backup needs none
+		r.member, _ = client.MemberIDOf(own)
+	}
 	place := f.target.locate(target)
 	r.label = cmp.Or(f.label, fmt.Sprintf("%.40s-%.4x",
 		notInLabel.ReplaceAllString(filepath.Base(place), "_"), sha256.Sum256([]byte(place))))
@@ -140,8 +146,8 @@ func (r *keyringReporter) sendTo(ctx context.Context, node *client.Client,
 	report keyring.Report) error {
 	ctx, cancel := context.WithTimeout(ctx, keyringReportTimeout)
 	defer cancel()
-	path := nodeapi.BackupKeyringPath + "?backup=" + r.id + "&label=" + url.QueryEscape(r.label)
-	a, err := node.Do(ctx, http.MethodPost, path,
+	query := url.Values{"backup": {r.id}, "label": {r.label}, "member": {r.member}}
+	a, err := node.Do(ctx, http.MethodPost, nodeapi.BackupKeyringPath+"?"+query.Encode(),
 		http.Header{"Content-Type": {"application/json"}}, report.Marshal())
 	switch {
 	case err != nil:

@@ -83,8 +83,11 @@ func (a app) retireBackup(c *cobra.Command, f *runFlags, target string) error {
 		a.Warn(err.Error())
 	case err != nil:
 		return fmt.Errorf("the service was not told, so run the command again when it answers: %w", err)
+	case !reporter.last.WasKnown && f.label != "":
+		return cmdutil.Refused(fmt.Errorf("your organisation has no backup with the label %s: see `concordat status`", f.label))
 	case !reporter.last.WasKnown:
 		outcome = "your organisation has no backup with the label " + reporter.label
 	}
-	return a.Print(map[string]string{"retired": name}, func(w io.Writer) { fmt.Fprintln(w, outcome) })
+	out := map[string]any{"retired": name, "was_known": reporter.last.WasKnown}
+	return a.Print(out, func(w io.Writer) { fmt.Fprintln(w, outcome) })
 }

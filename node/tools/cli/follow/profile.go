@@ -56,6 +56,12 @@ func (a app) checkNotLeftBehind(c *cobra.Command, p *profile.Profile) error {
 	return cmdutil.Refused(fmt.Errorf("your follower in %s (CONCORDAT_MEMORY) is ahead of this folder, and a member must have only one: run it there, as by its systemd unit", dir))
 }
 
+// isOneTime reports whether this is a first run with --once, outside the profile's folder.
+func (f *followFlags) isOneTime() bool {
+	dir, _ := filepath.Abs(f.dir)
+	return f.once && !follow.IsFollowerDir(f.dir) && (f.profile == nil || dir != f.profile.Memory)
+}
+
 // organisation returns whose follower this is: that of the member who signs, or the profile's.
 func (f *followFlags) organisation(w follow.WatchOptions) (o follow.Organisation) {
 	cert := f.watch.signer.MemberCert

@@ -5,6 +5,7 @@ package follow
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -21,6 +22,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/witness"
 	"concordat/node/client/credential"
+	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/follow/alert"
@@ -102,7 +104,7 @@ func (a app) statusCmd() *cobra.Command {
 			if err := wait.waitReached(c.Context(), dir); err != nil {
 				return err
 			}
-			return a.printStatus(dir, maxAge)
+			return a.printStatus(c.Context(), dir, maxAge)
 		},
 	}
 	cmdutil.UseProfile(c)
@@ -112,10 +114,14 @@ func (a app) statusCmd() *cobra.Command {
 	return c
 }
 
-func (a app) printStatus(dir string, maxAge time.Duration) error {
+func (a app) printStatus(ctx context.Context, dir string, maxAge time.Duration) error {
 	s, err := follow.MemoryIn(dir).Status()
 	if errors.Is(err, fs.ErrNotExist) {
 		return cmdutil.Behind(fmt.Errorf("no follower has run in %s: name the folder of its --to", dir))
+	}
+	if err == nil && s.SignsWith == "" { // its last run may have been one of 0.5.0
+		files := backup.KeyringDirs{filepath.Join(dir, "keyring")}
+		s.StrayKeyrings, err = files.RetainedKeyrings(ctx)
 	}
 	if err != nil {
 		return err
