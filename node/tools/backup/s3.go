@@ -55,8 +55,8 @@ type Bucket struct {
 	client         *minio.Client
 	bucket, prefix string
 	partSize       int64 // as in Options
-	// claimed has, during a run, the ETags of the objects that it replaces: "" for a missing one.
-	claimed map[string]string
+	// claimed has, during a run, the versions of the objects that it replaces.
+	claimed map[string]objectVersion
 }
 
 const (

@@ -12,9 +12,9 @@ import (
 
 // Claim implements Store.
 func (s *Bucket) Claim(ctx context.Context) (release func(), err error) {
-	claimed := map[string]string{}
+	claimed := map[string]objectVersion{}
 	for _, name := range []string{manifestName, tailName, certName, waitingName} {
-		if claimed[name], err = s.fetchETag(ctx, name); err != nil {
+		if claimed[name], err = s.fetchVersion(ctx, name); err != nil {
 			return nil, err
 		}
 	}
@@ -22,35 +22,48 @@ func (s *Bucket) Claim(ctx context.Context) (release func(), err error) {
 	return func() { s.claimed = nil }, nil
 }
 
-// fetchETag returns "" if there is no such object.
-func (s *Bucket) fetchETag(ctx context.Context, name string) (string, error) {
+// objectVersion is zero if there is no object. A store may show no ETag, or drop the digest.
+type objectVersion struct {
+	exists    bool
+	etag, sum string
+}
+
+func (v objectVersion) differsFrom(other objectVersion) bool {
+	if v.sum != "" && other.sum != "" {
+		return v.sum != other.sum
+	}
+	return v.exists != other.exists || v.etag != "" && other.etag != "" && v.etag != other.etag
+}
+
+func (s *Bucket) fetchVersion(ctx context.Context, name string) (objectVersion, error) {
 	info, err := s.client.StatObject(ctx, s.bucket, s.prefix+name, minio.StatObjectOptions{})
 	if err = s.wrapError(name, err); errors.Is(err, ErrNotFound) {
-		return "", nil
+		return objectVersion{}, nil
 	}
-	return info.ETag, err
+	return objectVersion{true, info.ETag, info.UserMetadata[sumKey]}, err
 }
 
 // checkUnchanged returns ErrBusy if another run has written a claimed object.
-func (s *Bucket) checkUnchanged(ctx context.Context, name string) error {
-	etag, err := s.fetchETag(ctx, name)
-	if err == nil && etag != s.claimed[name] {
-		return ErrBusy
+func (s *Bucket) checkUnchanged(ctx context.Context, name string) (objectVersion, error) {
+	found, err := s.fetchVersion(ctx, name)
+	if err == nil && found.differsFrom(s.claimed[name]) {
+		err = ErrBusy
 	}
-	return err
+	return found, err
 }
 
 // putClaimed writes a claimed object. Some stores ignore conditions, so it compares first. Others
 // refuse even a true one, and then the comparison has to do.
 func (s *Bucket) putClaimed(ctx context.Context, name string, o minio.PutObjectOptions,
 	put func(minio.PutObjectOptions) (minio.UploadInfo, error)) error {
-	if err := s.checkUnchanged(ctx, name); err != nil {
+	found, err := s.checkUnchanged(ctx, name)
+	if err != nil {
 		return err
 	}
 	conditional := o
-	if etag := s.claimed[name]; etag != "" {
-		conditional.SetMatchETag(etag)
-	} else {
+	if found.etag != "" {
+		conditional.SetMatchETag(found.etag)
+	} else if !found.exists {
 		conditional.SetMatchETagExcept("*")
 	}
 	info, err := put(conditional)
@@ -58,13 +71,13 @@ func (s *Bucket) putClaimed(ctx context.Context, name string, o minio.PutObjectO
 	case http.StatusConflict:
 		return ErrBusy
 	case http.StatusPreconditionFailed, http.StatusNotImplemented, http.StatusBadRequest:
-		if err := s.checkUnchanged(ctx, name); err != nil {
+		if _, err := s.checkUnchanged(ctx, name); err != nil {
 			return err
 		}
 		info, err = put(o)
 	}
 	if err == nil {
-		s.claimed[name] = info.ETag
+		s.claimed[name] = objectVersion{true, info.ETag, o.UserMetadata[sumKey]}
 	}
 	return s.wrapError(name, err)
 }

@@ -83,6 +83,15 @@ func TestABucketKeepsTheOtherRunsWrite(t *testing.T) {
 	}
 }
 
+func TestAStoreWithoutETagsIsComparedByDigests(t *testing.T) {
+	written := objectVersion{true, "only in the answer to the upload", "a"}
+	for found, want := range map[objectVersion]bool{
+		{true, "", "a"}: false, {true, "", ""}: false, {true, "", "b"}: true, {}: true,
+	} {
+		fixture.Equal(t, found.differsFrom(written), want, found)
+	}
+}
+
 // The node is a backup, and neither its published address nor the primary's answers.
 func TestARunNeedsOnlyTheGivenName(t *testing.T) {
 	const name = "ledger_1-9.committed"
