@@ -68,9 +68,6 @@ func Rows(ctx context.Context, dirs []string, recoveryKeys [][]byte, name string
 	return t.Rows, nil
 }
 
-// serviceTablePrefix is the beginning of the names of the service's tables.
-const serviceTablePrefix = "public:ccf."
-
 // hasServiceKeys reports whether a table has keys that no tool shows.
 func hasServiceKeys(table string) bool {
 	return table == tables.AuthorityKeyTable || table == tables.KeyringSecretsTable
@@ -84,8 +81,7 @@ func tableNames(tx *kv.Tx) (list []string) {
 		}
 	}
 	slices.SortFunc(list, func(a, b string) int {
-		if service := strings.HasPrefix(a, serviceTablePrefix); service != strings.HasPrefix(b,
-			serviceTablePrefix) {
+		if service := isFrameworkTable(a); service != isFrameworkTable(b) {
 			if service {
 				return 1
 			}
@@ -98,9 +94,7 @@ func tableNames(tx *kv.Tx) (list []string) {
 
 // appTableNames returns the names of the application's tables.
 func appTableNames(names []string) []string {
-	n := slices.IndexFunc(names, func(s string) bool {
-		return strings.HasPrefix(s, serviceTablePrefix)
-	})
+	n := slices.IndexFunc(names, isFrameworkTable)
 	if n == 0 {
 		return []string{"only those of the service (public:ccf.…)"}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"fmt"
+	"os"
 	"strings"
 	"time"
 
@@ -30,6 +31,8 @@ type ServiceFlags struct {
 
 	cmd      *cobra.Command // that has the flags, or nil
 	saveURLs func()
+	// pipedCert is the content of Cert if that is a pipe, which can be read only once.
+	pipedCert []byte
 }
 
 // DefaultURL is the address of the first node of `concordat dev`.
@@ -70,7 +73,7 @@ func ReadServiceCert(name string) ([]byte, error) {
 
 // Connect makes a client that trusts only the service's certificate.
 func (s *ServiceFlags) Connect() (*client.Client, error) {
-	cert, err := s.Credentials.ReadCert(s.Cert)
+	cert, err := s.readCert()
 	if err != nil {
 		return nil, fmt.Errorf("the service's certificate: %w: name it with --service-cert", err)
 	}
@@ -90,6 +93,17 @@ func (s *ServiceFlags) Connect() (*client.Client, error) {
 		s.followAuthority(service, cert)
 	}
 	return service, err
+}
+
+func (s *ServiceFlags) readCert() ([]byte, error) {
+	if s.pipedCert != nil {
+		return s.pipedCert, nil
+	}
+	cert, err := s.Credentials.ReadCert(s.Cert)
+	if info, _ := os.Stat(s.Cert); err == nil && (info == nil || !info.Mode().IsRegular()) {
+		s.pipedCert = cert
+	}
+	return cert, err
 }
 
 // ConnectAs is like Connect for a client that presents a certificate, unless both names of files
