@@ -83,7 +83,7 @@ func (e *erasureRun) prepare() error {
 			for n := from; n < min(from+batch, count); n++ {
 				fmt.Fprintln(&names, subject(n))
 			}
-			_, err = c.writeCommitted(postRequest(path, names.String(), "text/plain"))
+			err = c.writeUntilCommitted(postRequest(path, names.String(), "text/plain"))
 		}
 	}
 	send("/app/bench-subjects", e.subjects, func(n int) int { return n })
@@ -179,7 +179,8 @@ func (e *erasureRun) awaitKeyringFile() error {
 			return err
 		case status.Erasures != uint64(e.erased):
 			return fmt.Errorf("the node counts %d erasures of %d", status.Erasures, e.erased)
-		case status.Current != nil && status.Current.Generation == status.Generation:
+		case len(status.Nodes[0].Files) == 1 &&
+			status.Nodes[0].Files[0].Generation == status.Generation:
 			return nil
 		}
 	}

@@ -36,6 +36,7 @@ var sections = []section{
 	{"apps", sectionRun.printApps, 3, 0.2},
 	{"builtins", sectionRun.printBuiltins, 3, 0.3},
 	{"erasure", sectionRun.printErasure, 3, 0.1},
+	{"keyring", sectionRun.printKeyring, 0, 0},
 	{"confidential", sectionRun.printConfidential, 5, 1},
 	{"followers", sectionRun.printFollowers, 3, 3},
 	{"options", sectionRun.printOptions, 0, 1.5},
