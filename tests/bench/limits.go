@@ -38,7 +38,7 @@ var limits = map[string][]page.Limit{
 		{Row: "sealed ÷ plain read: Go", Column: "ratio", Most: 1.35},
 		{Row: "p99 beside erasures", Column: "ratio", Most: maxTimeRatio},
 	},
-	"keyring": {{Column: "peak memory", Most: 1536}},
+	"keyring": {{Column: "peak memory, MiB", Most: 1536}},
 	"confidential": {
 		{Row: "confidential ÷ plain invoice", Column: "ratio", Most: 1.25},
 	},
