@@ -79,7 +79,7 @@ func files(t testing.TB, dir string) map[string]string {
 	t.Helper()
 	out := map[string]string{}
 	fixture.Check(t, filepath.WalkDir(dir, func(path string, e os.DirEntry, err error) error {
-		if err != nil || e.IsDir() {
+		if err != nil || e.IsDir() || e.Name() == lockName {
 			return err
 		}
 		b, err := os.ReadFile(path)
@@ -289,7 +289,6 @@ func TestDamagedBackups(t *testing.T) {
 	good := Dir(t.TempDir())
 	fixture.Must(s.run(t, good))(t)
 	content := files(t, string(good))
-	delete(content, lockName) // it is empty
 	lay := func(t *testing.T) Dir {
 		d := Dir(t.TempDir())
 		for name, b := range content {

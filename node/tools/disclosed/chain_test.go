@@ -23,6 +23,7 @@ func TestAGapIsOutsideThePeriodOnlyIfBothItsEndsAre(t *testing.T) {
 		first, second, third := newDraft(1).header, newDraft(2).header, newDraft(3).header
 		second.Previous.SignedAt, second.Signature.SignedAt = c.after, none
 		third.Previous.SignedAt, third.Signature.SignedAt = none, c.before
+		third.ReadAt = march(99)
 		second.Gap = &disclosure.Gap{First: 11, Last: 20, Reason: disclosure.GapUndated}
 		third.Gap = &disclosure.Gap{First: 21, Last: 25, Reason: disclosure.GapUndated}
 		var chain Chain

@@ -25,7 +25,7 @@ func TestASuccessorIsApprovedOnlyWithItsKeyring(t *testing.T) {
 	next := s.commit(func(tx *kv.Tx) error { record.Write(tx); return nil }).recovered()
 	older := []keyring.Name{{ID: record.ID, Era: 4}}
 	useless := keyring.NodeStatus{
-		Files: []keyring.Name{{ID: record.ID, Era: 6}, {ID: "another", Era: 5}}, Damaged: older,
+		Files: []keyring.Name{{ID: "another", Era: 5}}, Damaged: older,
 	}
 	silent := keyring.NodeStatus{NodeID: "b", Silent: true}
 	approveWith := func(nodes ...keyring.NodeStatus) *Status {
@@ -42,5 +42,6 @@ func TestASuccessorIsApprovedOnlyWithItsKeyring(t *testing.T) {
 	next.notReady = false
 	checkRefused(t, approveWith(useless), next, alert.Trouble, "none of its nodes has the keyring")
 	fixture.Equal(t, len(rememberedCheckpoints(t, o)), 0)
-	checkApproved(t, approveWith(useless, silent, keyring.NodeStatus{Files: older}), next)
+	later := []keyring.Name{{ID: record.ID, Era: 6}}
+	checkApproved(t, approveWith(useless, silent, keyring.NodeStatus{Files: later}), next)
 }

@@ -38,7 +38,7 @@ func TestAProposalMayNeedOnlyWhatAllNodesHave(t *testing.T) {
 
 func TestNoHarmlessCallExcusesAModuleThatThrows(t *testing.T) {
 	const proposal = `{"actions":[{"name":"set_js_app","args":{"bundle":{"metadata":{"endpoints":
-		{"/a":{"get":{"js_module":"a.js","js_function":"f","mode":"readonly"}}}},
+		{"/a":{"get":{"js_module":"a.js","js_function":"f","mode":"readonly","authn_policies":[]}}}},
 		"modules":[{"name":"a.js","module":"%s; null.x; export function f() {}"}]}}}]}`
 	for _, call := range []string{"Math.random()", "Date.now()", "console.log(1)"} {
 		_, err := CheckProposal(t.Context(), nil, fmt.Appendf(nil, proposal, call))
