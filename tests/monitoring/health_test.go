@@ -4,8 +4,6 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"concordat/tests/fixture"
 )
 
 func TestStallsRaiseOneAlert(t *testing.T) {
@@ -50,9 +48,16 @@ func TestStallsRaiseOneAlert(t *testing.T) {
 func TestABackupThatLacksAnOldCommitRaisesAnAlert(t *testing.T) {
 	const now = 3 * 24 * 60 // minutes
 	for committed, want := range map[int][]string{9: nil, 11: {"ConcordatBackupLacksCommits ledger"}} {
-		fixture.SlicesEqual(t, activeAlerts(t, database{
+		expectAlerts(t, activeAlerts(t, database{
 			"concordat_backup_last_seqno":      {{"ledger", 60, 9}}, // until its node restarted
 			"concordat_ledger_committed_seqno": {{"ledger", now, committed}},
 		}, time.Unix(now*60, 0)), want)
+	}
+}
+
+func expectAlerts(t *testing.T, got, want []string) {
+	t.Helper()
+	if !slices.Equal(got, want) {
+		t.Errorf("the alerts are %q, want %q", got, want)
 	}
 }
