@@ -257,7 +257,7 @@ func TestAnAuditorFindsAChangedByte(t *testing.T) {
 	p.auditAccessibility("explorer-verdict")
 	p.press("Transactions")
 	p.waitText(changed.String())
-	p.checkOrder("main", "by the primary's clock", "Time", "Transaction", "trigger_ledger_rekey",
+	p.checkOrder("main", "by the hosts' clocks", "Time", "Transaction", "trigger_ledger_rekey",
 		"Proposer's title: “Rotate the ledger secret”", markup+`\u202enrut`)
 	fixture.Equal(t, eval[bool](p, `[...document.querySelectorAll("tbody td:first-child")].every(
 		(c) => Math.abs(Date.now() - new Date(c.querySelector("time").dateTime)) < 3600_000)`), true)
