@@ -52,9 +52,9 @@ type Reading struct {
 	NodeID       string `json:"node_id"`
 }
 
-// Reading returns that of this node.
+// Reading returns that of this node. A clock before 1970 must not pass for one that is not told.
 func (c *Clock) Reading() Reading {
-	return Reading{c.Local().UnixMilli(), c.drift.Load(), c.NodeID}
+	return Reading{max(c.Local().UnixMilli(), 1), c.drift.Load(), c.NodeID}
 }
 
 // survey is one instant by the node's clock and by the majority's.

@@ -90,3 +90,18 @@ func TestALoneNodesClockDoesNotOutlastAJoin(t *testing.T) {
 		fixture.Equal(t, time.Until(fixture.Must(clock.Now())(t)), 0)
 	})
 }
+
+// A clock before 1970 must not pass for a release that tells none, beside which the primary's own
+// clock dates the signatures.
+func TestAClockBefore1970DoesNotFreeThePrimary(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		voters := []time.Duration{-10 * years, 0, silent}
+		clock, previous := newSkewedClock(voters, new(atomic.Int64)), time.Now().UnixMilli()
+		clock.SignatureTime(previous, 0)
+		go clock.keepSurveying(t.Context())
+		synctest.Wait() // that survey waits for the silent node
+		voters[0] = years
+		fixture.Equal(t, clock.SignatureTime(previous, 0), previous)
+		time.Sleep(surveyTimeout)
+	})
+}
