@@ -30,19 +30,21 @@ func Admits(tx *kv.Tx, cert *x509.Certificate) bool {
 }
 
 // MemberOf returns the member whose own key, or whose follower's, a certificate has. It returns ""
-// if there is none, or no certificate.
-func MemberOf(tx *kv.Tx, cert *x509.Certificate) string {
+// if there is none, or no certificate. A member's own key comes first, since another member may
+// have named it for its follower before the admission.
+func MemberOf(tx *kv.Tx, cert *x509.Certificate) (found string) {
 	if cert == nil {
 		return ""
 	}
 	for _, member := range tables.MemberCerts.Keys(tx) {
-		own, _ := tables.MemberCerts.PEM(tx, member)
-		follower, _ := followerkey.InForce(tx, member)
-		if hasKeyOf(own, cert) || hasKeyOf(follower.Cert, cert) {
+		if own, _ := tables.MemberCerts.PEM(tx, member); hasKeyOf(own, cert) {
 			return member
 		}
+		if follower, _ := followerkey.InForce(tx, member); hasKeyOf(follower.Cert, cert) {
+			found = member
+		}
 	}
-	return ""
+	return found
 }
 
 func hasKeyOf(knownPEM string, cert *x509.Certificate) bool {
