@@ -76,19 +76,21 @@ func (f *runFlags) newReporter(c *cobra.Command, target string,
 func (r *keyringReporter) announce(ctx context.Context) {
 	r.isAnnounced = r.send(ctx, func(current keyring.Name) []keyring.Name {
 		return []keyring.Name{current}
-	}) == nil
+	}, errNoErasure) == nil
 }
 
+// report goes on after a node that knows of no erasure, whose state may be from before the vote.
 func (r *keyringReporter) report(ctx context.Context, files []keyring.Name) error {
-	return r.send(ctx, func(keyring.Name) []keyring.Name { return keyring.Listed(files) })
+	return r.send(ctx, func(keyring.Name) []keyring.Name { return keyring.Listed(files) }, nil)
 }
 
 // listFunc returns the files of a report.
 type listFunc func(current keyring.Name) []keyring.Name
 
 // send asks all nodes for their files at once. It then reports to one after the other, in the order
-// of their answers, until the report is committed. So each node of 0.5.0 gets it.
-func (r *keyringReporter) send(ctx context.Context, list listFunc) (failed error) {
+// of their answers, until the report is committed. So each node of 0.5.0 gets it. It gives up at
+// the first node that fails with final.
+func (r *keyringReporter) send(ctx context.Context, list listFunc, final error) (failed error) {
 	if r.urls == "" {
 		return errNoAddress
 	}
@@ -110,7 +112,7 @@ func (r *keyringReporter) send(ctx context.Context, list listFunc) (failed error
 			a.err = r.sendTo(ctx, a.node,
 				keyring.Report{Current: a.current, Files: list(a.current)})
 		}
-		if a.err == nil || errors.Is(a.err, errNoErasure) || errors.Is(a.err, errNoKey) {
+		if a.err == nil || errors.Is(a.err, final) || errors.Is(a.err, errNoKey) {
 			return a.err
 		}
 		if failed == nil || errors.Is(failed, errOlderNode) {
