@@ -45,7 +45,7 @@ func (c *stateComparison) checkErasure() {
 	}
 	if record, _ := keyring.ReadRecord(c.tx); after.AcceptedLoss == record.LossID() &&
 		after.AcceptedLoss != before.AcceptedLoss {
-		c.warn(SealedDataLost, "Every sealed value whose key no node has would read as erased, even if the keyring is found later. First look for keyring_%s_* in the folder keyring of every node, follower and backup: one copy of any age in a node's folder saves the data without this vote.", record.ID)
+		c.warn(SealedDataLost, "Every sealed value whose key no node has would read as erased, even if the keyring is found later. First look for keyring_%s_* in the folder keyring of every node, follower and backup: one copy in a node's folder saves the data without this vote, however old it is, unless it is from a recovery that this ledger does not have.", record.ID)
 	}
 }
 

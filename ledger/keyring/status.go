@@ -84,6 +84,14 @@ type Status struct {
 	Members []MemberStatus `json:"members,omitempty"`
 }
 
+// MissingKeys returns the primary's NodeStatus.MissingKeys.
+func (s *Status) MissingKeys() (count uint64) {
+	for _, n := range s.Nodes {
+		count = max(count, n.MissingKeys)
+	}
+	return count
+}
+
 // NodeStatus is what a node has of the keyring.
 type NodeStatus struct {
 	NodeID string `json:"node_id"`
@@ -100,6 +108,9 @@ type NodeStatus struct {
 	Foreign []Name `json:"foreign,omitempty"`
 	// DiskError: the node cannot read, write or remove its files, or their folder hangs.
 	DiskError bool `json:"disk_error,omitempty"`
+	// MissingKeys counts the subjects that nobody has erased, and whose keys the best file of all
+	// nodes lacks. Only a primary that waits for another file or a vote sets it.
+	MissingKeys uint64 `json:"missing_keys,omitempty"`
 	// UnsignedReportAt is when a backup last reported without an organisation's key, in seconds
 	// since 1970.
 	UnsignedReportAt int64 `json:"unsigned_report_at,omitempty"`

@@ -18,12 +18,14 @@ const gatherTimeout = 15 * time.Second
 
 var (
 	errLost       = errors.New("no node has a file of the keyring: copy the files in the folder keyring of a follower or a backup into keyring.directory, or have members vote for accept_keyring_loss")
+	errDropped    = errors.New("the best file of the keyring lacks keys of subjects that nobody has erased: copy older files of a follower or a backup into keyring.directory, or have members vote for accept_keyring_loss, which erases only those subjects")
 	errIncomplete = errors.New("a trusted node has not shown its keyring: start it, mend its keyring.directory, or have members remove it")
 	errNotSent    = errors.New("a node lists a file of the keyring that the service needs, but does not send it: copy its newest file into this node's keyring.directory, or stop that node to go on without it")
 	errGathering  = errors.New("the service has a file of the keyring, and waits some seconds for a better one")
 )
 
-// chooseFile returns nil if members have accepted a loss and no file is left.
+// chooseFile returns nil if members have accepted a loss and no file is left. Without that vote it
+// takes no file that lacks the key of a live subject.
 func (k *Keeper) chooseFile(ctx context.Context, nodes []keyring.NodeStatus,
 	acceptsLoss bool) (*keyring.File, error) {
 	tx := k.cfg.Ledger().Begin()
@@ -47,6 +49,9 @@ func (k *Keeper) chooseFile(ctx context.Context, nodes []keyring.NodeStatus,
 	case found.best == nil:
 		k.search.wasLost = true
 		return nil, errLost
+	case !isWhole && !acceptsLoss:
+		k.search.wasLost, k.search.dropped = true, found.dropped
+		return nil, errDropped
 	case (isIncomplete || k.search.wasLost || !isWhole) &&
 		k.search.timeSinceFound(found.best.name, k.cfg.Now()) < gatherTimeout:
 		return nil, errGathering

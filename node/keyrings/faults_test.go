@@ -225,7 +225,7 @@ func TestWithAClockThatIsBehindAFileOfAnotherBranchCompletesNothing(t *testing.T
 
 // The tests below show limits that the docs state.
 
-func TestAFileWithAnUndoneErasureErasesAgain(t *testing.T) {
+func TestAFileWithAnUndoneErasureErasesAgainOnlyAfterAVote(t *testing.T) {
 	w := newEnabledWorld(t)
 	first, ann := w.currentFile(), w.seal("ann")
 	short := w.log
@@ -235,6 +235,9 @@ func TestAFileWithAnUndoneErasureErasesAgain(t *testing.T) {
 	w.recover(short, diskWith(first))
 	w.settle()
 	w.recover(w.log, diskWith(undone))
+	w.outwait()
+	w.expect(ann, unavailable)
+	w.acceptLoss()
 	w.outwait()
 	w.expect(ann, erased)
 }

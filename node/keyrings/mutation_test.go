@@ -11,6 +11,7 @@ func TestMutations(t *testing.T) {
 		{"puncture before the commit", "node/keyrings/committed.go", "!ok || seqno > committed", "!ok || seqno == 0"},
 		{"load an older file as it is", "node/keyrings/search.go", "file.Ring.Puncture(c.punctured)", "file.Ring"},
 		{"believe the file of another branch", "node/keyrings/choice.go", "lacking.Without(unknown)", "lacking"},
+		{"erase dropped keys without a vote", "node/keyrings/choice.go", "!isWhole && !acceptsLoss", "false"},
 		{"believe only the newest era", "node/keyrings/choice.go", "file.Ring.Puncture(found.erased)", "file.Ring"},
 		{"remove the file of another service", "node/keyrings/folder.go", "!record.Owns(name)", "false"},
 		{"prefer the older file", "node/keyrings/search.go", "b.name.Compare(a.name)", "a.name.Compare(b.name)"},

@@ -1,6 +1,7 @@
 package keyrings
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -83,6 +84,39 @@ func (h *history) checkPair(ledger, ring moment) int {
 	}
 	fixture.Equal(h, int(w.status().ErasedByRecoveries), len(honoured))
 	return len(honoured)
+}
+
+// A branch is a recovery of an earlier ledger that members have abandoned. Its file alone erases
+// nobody whom a later ledger has, and with the ledger's own file nobody is missing.
+func TestNoBranchErasesASubjectWithoutAVote(t *testing.T) {
+	waited := 0
+	for seed := range soak.Choose(3, 100) {
+		h := &history{world: newWorld(t, seed)}
+		moments := h.live()
+		for i, start := range moments {
+			w := *h.world
+			w.recover(h.log[:start.length], diskWith(start.file))
+			w.settle()
+			branch := w.currentFile()
+			for _, ledger := range moments[i:] {
+				w.recover(h.log[:ledger.length], diskWith(branch))
+				if w.outwait(); errors.Is(w.leader().lastErr, errDropped) {
+					waited++
+					w.leader().putFile(ledger.file)
+					w.outwait()
+				}
+				for _, v := range h.values {
+					if want := v.subject; h.isInLog(v, ledger.length) {
+						if h.findErasure(v, ledger.length) != nil {
+							want = erased
+						}
+						w.expect(v, want)
+					}
+				}
+			}
+		}
+	}
+	fixture.Equal(t, waited > 0, true, "no branch had dropped a key")
 }
 
 // Another recovery has begun before Bob came and Cy was erased, and has gone on for a while.

@@ -18,6 +18,7 @@ func gracePeriod(rule *tables.ErasureRule) uint64 {
 // runPrimaryRound takes at most one step. All that it needs is on the ledger, so a new primary goes
 // on where the old one stopped.
 func (k *Keeper) runPrimaryRound(ctx context.Context, service string) error {
+	k.search.dropped = 0
 	voters, outgoing, isPrimary := k.cfg.Peers.Voters()
 	if k.roundView = k.cfg.Ledger().View(); !isPrimary || k.roundView == 0 {
 		return nil

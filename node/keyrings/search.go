@@ -25,8 +25,10 @@ type fileSearch struct {
 	lacks map[keyring.Name]missingKeys
 	// foundAt has the time at which a file was first the best one for a new era.
 	foundAt map[keyring.Name]time.Time
-	// wasLost: no node had a file, so any later one is being copied in by hand.
+	// wasLost: no node had a whole file, so any later one is being copied in by hand.
 	wasLost bool
+	// dropped counts the subjects for whose keys the last round has waited as the primary.
+	dropped uint64
 }
 
 // timeSinceFound counts from its first call for a file.

@@ -29,7 +29,7 @@ const (
 func (k *Keeper) publishStatus(diskErr error) {
 	status := keyring.NodeStatus{
 		NodeID: k.cfg.NodeID, Loaded: k.ring != nil, DiskError: diskErr != nil,
-		Files:   k.listVerifiedFiles(),
+		Files: k.listVerifiedFiles(), MissingKeys: k.search.dropped,
 		Damaged: keyring.Listed(k.folder.damaged), Foreign: keyring.Listed(k.folder.foreign),
 	}
 	if k.ring != nil {

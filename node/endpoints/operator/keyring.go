@@ -32,7 +32,7 @@ var keyringSchema = object(schemaMembers{
 		"node_id": hash, "silent?": flag, "loaded": flag, "current?": text, "disk_error?": flag,
 		"files?": list(text), "damaged?": list(text), "backup_files?": list(text),
 		"retains_since?": count, "backup_retains_since?": count,
-		"foreign?": list(text), "unsigned_report_at?": count,
+		"foreign?": list(text), "unsigned_report_at?": count, "missing_keys?": count,
 	})),
 	"members?": list(object(schemaMembers{
 		"member_id": hash, "retains_since?": count,

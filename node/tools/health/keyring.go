@@ -64,6 +64,9 @@ func (s *Summary) judgeKeyring(f *Facts, now time.Time) {
 		s.Keyring = "not ready: apps can seal once more than half of the nodes have stored it"
 		s.report(NotReady, "its keyring is not ready")
 		s.judgeKeyringDisks(k)
+	case k.MissingKeys() > 0:
+		s.judgeMissingKeys(k)
+		s.judgeKeyringDisks(k)
 	case !slices.ContainsFunc(k.Nodes, func(n keyring.NodeStatus) bool { return n.Loaded }):
 		s.judgeMissingKeyring(k)
 		s.judgeKeyringDisks(k)
@@ -71,6 +74,15 @@ func (s *Summary) judgeKeyring(f *Facts, now time.Time) {
 		s.Keyring = joinParts(s.judgeKeyringNodes(k), s.judgeKeyringCopies(k),
 			s.judgeErasures(f, now), s.judgeSubjects(k), describeUnsigned(k, now))
 	}
+}
+
+func (s *Summary) judgeMissingKeys(k *keyring.Status) {
+	subjects := escape.Plural(k.MissingKeys(), "subject", "subjects")
+	s.Keyring = "incomplete: the nodes' files are of another recovery, and have no key for " +
+		subjects + " that nobody has erased; calls on sealed data get 503"
+	s.report(NotReady, "its keyring is incomplete")
+	s.addTask("an operator has to copy older files of the keyring, from a follower or a backup, into a node's folder keyring; only if nobody has one, members erase %s, and keep all others, with %s",
+		subjects, witness.KeyringGap{LossID: quote(k.Record.LossID())}.Vote())
 }
 
 func (s *Summary) judgeMissingKeyring(k *keyring.Status) {

@@ -28,6 +28,8 @@ func TestTheKeyringIsJudged(t *testing.T) {
 		{func(k *status) { k.Nodes = []keyring.NodeStatus{{}} }, NotReady, "accept_keyring_loss --keyring ab_2"},
 		{func(k *status) { k.Nodes = []keyring.NodeStatus{{}, {Silent: true}} }, NotReady, "not found yet"},
 		{func(k *status) { k.Nodes = []keyring.NodeStatus{{Files: files}} }, NotReady, "not loaded yet"},
+		{func(k *status) { k.Nodes = []keyring.NodeStatus{{}, {Files: files, MissingKeys: 2}} }, NotReady, "incomplete: the nodes' files"},
+		{func(k *status) { k.Nodes = []keyring.NodeStatus{{Files: files, MissingKeys: 2}} }, NotReady, "erase 2 subjects, and keep all others, with `concordat gov new accept_keyring_loss --keyring ab_2"},
 		{func(k *status) { k.Nodes[1].Loaded = false }, NotReady, "node b… lacks the keyring"},
 		{func(k *status) { k.Nodes[1] = keyring.NodeStatus{Silent: true} }, None, "on 1 of 2"},
 		{func(k *status) { k.Nodes[1].Damaged = files }, Notice, "node b… has a damaged file"},

@@ -131,6 +131,6 @@ func (p *Plan) warnOfKeyring(k *Keyring, acceptsLoss bool) {
 			time.Unix(int64(f.Name.Time), 0).UTC().Format(time.RFC3339))
 	}
 	if len(k.Files) > 0 && k.Files[0].Name.Era > k.Era {
-		p.addNote("%s is from after a later recovery, and lacks the newest subjects if that began with a shorter ledger: name older files too, if there are any", k.Newest().Path)
+		p.addNote("%s is from after a later recovery, and lacks the newest subjects if that began with a shorter ledger; calls on sealed data then get 503 until a node has an older file, or members give up those subjects by a vote: name older files too, if there are any", k.Newest().Path)
 	}
 }

@@ -70,16 +70,21 @@ const keyringLoadTimeout = 3 * time.Minute
 func (r *rehearsalRun) awaitKeyring(ctx context.Context) (text string, skipped bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, keyringLoadTimeout)
 	defer cancel()
-	var erased uint64
+	var erased, missing uint64
 	err = r.node.pollUntil(ctx, func(ctx context.Context) (bool, error) {
 		status, err := r.node.LocalKeyring(ctx)
-		if err != nil || status.Current == nil {
+		if err != nil {
 			return false, err
+		}
+		if missing = status.MissingKeys(); status.Current == nil {
+			return missing > 0, nil
 		}
 		erased = status.ErasedByRecoveries
 		return status.Current.ID == r.report.Copy.Keyring.ID, nil
 	})
-	if err != nil && ctx.Err() != nil {
+	if missing > 0 {
+		err = fmt.Errorf("the service opens, but the files of the keyring are of another recovery, and have no key for %s that nobody has erased: name a folder with older files with --keyring", escape.Plural(missing, "subject", "subjects"))
+	} else if err != nil && ctx.Err() != nil {
 		err = fmt.Errorf("the service opens, but its node has not loaded the keyring: name a folder with other files of it with --keyring; the node's last words are: %s", r.node.lastLogLine())
 	}
 	return "the node loaded the keyring; this recovery and earlier ones found no key for " +
