@@ -54,6 +54,7 @@ func (r *dryRun) checkOrganisations(after *stateSummary) {
 	r.checkRuleCoverage(after)
 	r.checkAllowedKeys()
 	r.checkRevokedRights(after)
+	r.checkKeysInUse(after)
 	r.reportNumbers(after)
 }
 

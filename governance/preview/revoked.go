@@ -22,36 +22,51 @@ const LeaverKeepsRight = "LeaverKeepsRight"
 // right is what the holder of a certificate may do, as the object of a sentence.
 type right struct{ name, certPEM string }
 
-// listRights returns all that a certificate can get beside a membership.
+// rightTables have all that a certificate can get beside a membership.
+var rightTables = []string{
+	tables.UsersCerts, tables.UsersOverlaps, tables.DisclosuresTable, tables.ReadersTable,
+	tables.FollowerKeysTable, tables.OrgAuthoritiesTable,
+}
+
 func listRights(tx *kv.Tx) (list []right) {
+	for _, table := range rightTables {
+		for _, key := range (tables.Bytes{Name: table}).Keys(tx) {
+			list = append(list, readRights(tx, table, key)...)
+		}
+	}
+	return list
+}
+
+// readRights returns those of one row. A row that cannot be read gives none.
+func readRights(tx *kv.Tx, table, key string) (list []right) {
 	add := func(kind, name, certPEM string) {
-		list = append(list, right{kind + " " + name, certPEM})
+		if certPEM != "" {
+			list = append(list, right{kind + " " + name, certPEM})
+		}
 	}
-	for _, id := range tables.UserCerts.Keys(tx) {
-		text, _ := tables.UserCerts.PEM(tx, id)
-		add("the account of user", action.NameWithID("", id), text)
-	}
-	tables.UserOverlaps.EachReadable(tx, func(_ string, o tables.UserOverlap) {
+	switch table {
+	case tables.UsersCerts:
+		text, _ := tables.UserCerts.PEM(tx, key)
+		add("the account of user", action.NameWithID("", key), text)
+	case tables.UsersOverlaps:
+		o, _, _ := tables.UserOverlaps.Get(tx, key)
 		add("the former certificate of user", action.NameWithID("", o.Successor), o.Cert)
-	})
-	tables.Disclosures.EachReadable(tx, func(name string, grant tables.Disclosure) {
-		add("the disclosure", action.FormatName(name), grant.Reader)
-	})
-	tables.Readers.EachReadable(tx, func(name string, r tables.Reader) {
-		add("the access of the reader", action.FormatName(name), r.Cert)
-	})
-	tables.FollowerKeys.EachReadable(tx, func(id string, k tables.FollowerKey) {
-		if tables.MemberCerts.Has(tx, id) {
-			add("the follower's key of member", action.NameWithID("", id), k.Cert)
+	case tables.DisclosuresTable:
+		grant, _, _ := tables.Disclosures.Get(tx, key)
+		add("the disclosure", action.FormatName(key), grant.Reader)
+	case tables.ReadersTable:
+		r, _, _ := tables.Readers.Get(tx, key)
+		add("the access of the reader", action.FormatName(key), r.Cert)
+	case tables.FollowerKeysTable:
+		if k, _, _ := tables.FollowerKeys.Get(tx, key); tables.MemberCerts.Has(tx, key) {
+			add("the follower's key of member", action.NameWithID("", key), k.Cert)
 		}
-	})
-	tx.Map(tables.OrgAuthoritiesTable).ForEach(func(name, row []byte) bool {
+	case tables.OrgAuthoritiesTable:
+		row, _ := tx.Map(table).Get([]byte(key))
 		for _, cert := range authorityCerts(row) {
-			add("a root of the authority of", action.FormatName(string(name)),
-				string(keys.CertPEM(cert.Raw)))
+			add("a root of the authority of", action.FormatName(key), string(keys.CertPEM(cert.Raw)))
 		}
-		return true
-	})
+	}
 	return list
 }
 

@@ -21,13 +21,16 @@ type List struct {
 	digests  keys.Memo[[]string] // of the certificates that were checked
 }
 
-// Read returns the list of a state.
+// Read returns the list of a state. It leaves out recovery keys: they give no access, and a member
+// may have named anybody's key as one. A card that repeats its operator there gains nothing by it.
 func Read(tx *kv.Tx) *List {
 	l := &List{byDigest: map[string][]*organisation.Former{}}
 	tables.FormerMembers.EachReadable(tx, func(id string, f organisation.Former) {
 		f.MemberID = id
-		for digest := range f.Revoked {
-			l.byDigest[digest] = append(l.byDigest[digest], &f)
+		for digest, kind := range f.Revoked {
+			if kind != "recovery" || digest == f.OperatorID {
+				l.byDigest[digest] = append(l.byDigest[digest], &f)
+			}
 		}
 	})
 	return l

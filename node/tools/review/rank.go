@@ -33,6 +33,7 @@ var dangers = []string{
 	preview.RecoveryOwner, preview.DecryptsAlone, preview.ThresholdLowered,
 	preview.EncryptionKeyShared, preview.UnattendedRecovery, preview.WeakPlatform,
 	preview.OperatorStays, preview.AuthorityEnds, preview.Recovery, preview.RevokedKeyReturns,
+	preview.OperatorKeyInUse,
 }
 
 var notes = []string{preview.LeaverCanRead, preview.PrimaryRemoved}

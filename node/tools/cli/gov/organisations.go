@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"concordat/governance/action"
 	"concordat/governance/preview"
 	"concordat/ledger/base/escape"
 	"concordat/ledger/base/textfile"
@@ -278,10 +279,8 @@ func (e *eventCommand) tryProposal(ctx context.Context, text []byte) error {
 		why := stripStackTrace(cmp.Or(p.Refusal, p.Failure))
 		return consortium.Refusal("nothing was proposed: " + escape.Line(why))
 	}
-	for _, w := range p.Warnings {
-		if w.Code == preview.QuorumLost {
-			return consortium.Refusal("nothing was proposed. Afterwards only " + escape.Line(w.Text))
-		}
+	if err := checkWarnings(text, p.Warnings); err != nil {
+		return err
 	}
 	for _, effect := range p.Effects {
 		if effect.Name == preview.NumbersEffect {
@@ -290,5 +289,25 @@ func (e *eventCommand) tryProposal(ctx context.Context, text []byte) error {
 	}
 	review.RankWarnings(ctx, service, text, p.Warnings)
 	writeWarnings(e.Err, p.Warnings)
+	return nil
+}
+
+// checkWarnings refuses a proposal that would stop the service, or whose card names a key in use
+// as its operator's. A record of an operator that exists may do the latter.
+func checkWarnings(text []byte, warnings []client.Warning) error {
+	p, _ := action.ParseProposal(text) // this program has made it
+	hasCard := false
+	for _, proposed := range p.Actions {
+		name, _ := proposed.Name()
+		hasCard = hasCard || name == action.Admission || name == action.Rotation
+	}
+	for _, w := range warnings {
+		switch {
+		case w.Code == preview.QuorumLost:
+			return consortium.Refusal("nothing was proposed. Afterwards only " + escape.Line(w.Text))
+		case w.Code == preview.OperatorKeyInUse && hasCard:
+			return consortium.Refusal("nothing was proposed: ask for a card that `concordat init member` made in an empty folder. " + escape.Line(w.Text))
+		}
+	}
 	return nil
 }
