@@ -85,6 +85,7 @@ func (c *call) run(ctx context.Context, options []CallOption) (*Result, error) {
 	}
 	return nil, &CallError{
 		Outcome: c.outcome(last), Cause: c.cause, Result: c.result, Key: c.key, Body: c.body,
+		IsKeyUnconfirmed: c.failsFast && !c.hasEcho,
 	}
 }
 

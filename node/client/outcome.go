@@ -33,6 +33,9 @@ type CallError struct {
 	Result *Result
 	// Key is the idempotency key, for WithKey. It is "" if the request went without one.
 	Key string
+	// IsKeyUnconfirmed is set under FailFast if no node has shown that it knows keys. The service
+	// may be CCF then, where a repeat under Key writes again.
+	IsKeyUnconfirmed bool
 	// Body is what was sent. A repeat needs the same bytes, and a new signature would differ.
 	Body []byte
 }

@@ -152,6 +152,25 @@ func TestEveryLostAttemptIsSeen(t *testing.T) {
 	fixture.Equal(t, string(failed.Body), "1")
 }
 
+// A node takes the write and stays down. CCF would run it again, whatever its key.
+func TestAKeyIsUnconfirmedUntilANodeKnowsKeys(t *testing.T) {
+	for _, first := range []mockAttempt{
+		{Fail: "reset"}, {Status: 504, Code: "Timeout"}, {Status: 504, Code: "Timeout", Replies: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			next := first
+			c := mockClient(t, func(*http.Request) (a mockAttempt) {
+				a, next = next, mockAttempt{Fail: "connect"}
+				return a
+			})
+			_, err := c.Submit(t.Context(), "POST", "/app/pay", 1, FailFast(), OfferKey("k"))
+			fixture.Fails(t, err, ErrUnknown)
+			failed, _ := errors.AsType[*CallError](err)
+			fixture.Equal(t, failed.IsKeyUnconfirmed, !first.Replies)
+		})
+	}
+}
+
 func TestACancelledWriteIsUnknownOnceItIsSent(t *testing.T) {
 	s := newTestService(t)
 	ctx, cancel := context.WithCancel(t.Context())

@@ -57,13 +57,15 @@ func submit(ctx context.Context, c *client.Client, method, path string, header h
 }
 
 // explainOutcome says what the caller can do after a write without an answer. Only a command that
-// has its key already is safe to run again as it is.
+// has its key already, at a service that knows keys, is safe to run again as it is.
 func explainOutcome(failed *client.CallError, header http.Header) error {
 	switch {
 	case !errors.Is(failed, client.ErrUnknown):
 		return failed
 	case failed.Key == "" || failed.Result != nil && failed.Result.Status == http.StatusConflict:
 		return fmt.Errorf("%w. %s", failed, lookBeforeRepeat)
+	case failed.IsKeyUnconfirmed:
+		return fmt.Errorf("%w. %s. No node has shown that it knows keys: only if the service runs Concordat 0.5.0 or later, a repeat with -H '%s: %s' is safe", failed, lookBeforeRepeat, idempotencyHeader, failed.Key)
 	case header.Get(idempotencyHeader) != "":
 		return cmdutil.NotReady(fmt.Errorf("%w. Run the same command again: with %s: %s it writes only once", failed, idempotencyHeader, failed.Key))
 	}

@@ -109,6 +109,12 @@ func TestOnlyACommandWithItsKeyIsRetryable(t *testing.T) {
 		err := explainOutcome(failed, header)
 		fixture.Equal(t, cmdutil.ExitCode(err), code)
 		fixture.Fails(t, err, "Idempotency-Key: k")
+
+		unconfirmed := *failed
+		unconfirmed.IsKeyUnconfirmed = true
+		err = explainOutcome(&unconfirmed, header)
+		fixture.Equal(t, cmdutil.ExitCode(err), exitError)
+		fixture.Fails(t, err, "could write twice")
 	}
 }
 
