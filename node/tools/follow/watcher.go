@@ -37,7 +37,7 @@ type WatchOptions struct {
 	AuthorityFile string
 	// NodeAuthorityFile is the same for the organisation's node.
 	NodeAuthorityFile string
-	// IsOneTime: nothing shows that it will run again, so it takes no keyring.
+	// IsOneTime: nothing shows that it will go on reporting, so it takes no keyring.
 	IsOneTime bool
 	// Exchanges are folders and addresses at which other followers have their roots.
 	Exchanges []string

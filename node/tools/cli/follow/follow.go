@@ -359,7 +359,7 @@ func (a app) runFollow(ctx context.Context, f *followFlags, files credential.Rea
 		return err
 	}
 	o.Organisation, watchOpts.Log = f.organisation(watchOpts), a.DetachLog()
-	watchOpts.IsOneTime = f.isOneTime()
+	watchOpts.IsOneTime = f.isOneTime(a.FollowerDir(f.profile))
 	if filepath.Base(f.cert) == founding.AuthorityFile {
 		watchOpts.AuthorityFile = f.cert
 		watchOpts.NodeAuthorityFile = filepath.Join(filepath.Dir(f.cert), founding.NodeTrustFile)

@@ -56,10 +56,26 @@ func (a app) checkNotLeftBehind(c *cobra.Command, p *profile.Profile) error {
 	return cmdutil.Refused(fmt.Errorf("your follower in %s (CONCORDAT_MEMORY) is ahead of this folder, and a member must have only one: run it there, as by its systemd unit", dir))
 }
 
-// isOneTime reports whether this is a first run with --once, outside the profile's folder.
-func (f *followFlags) isOneTime() bool {
+// isOneTime reports whether nothing shows that a run with --once is the member's follower, as one
+// from cron is. own is the folder of that follower, if this machine knows it.
+func (f *followFlags) isOneTime(own string) bool {
 	dir, _ := filepath.Abs(f.dir)
-	return f.once && !follow.IsFollowerDir(f.dir) && (f.profile == nil || dir != f.profile.Memory)
+	if !f.once || f.profile != nil && dir == f.profile.Memory {
+		return false
+	}
+	return !follow.IsFollowerDir(f.dir) ||
+		own != "" && hasRunSince(follow.MemoryIn(own), follow.MemoryIn(f.dir))
+}
+
+// hasRunSince reports whether a follower has run after another one of the same member. Its report
+// of the keyring has then replaced the other's, whose files no erasure would wait for.
+func hasRunSince(later, earlier *follow.Memory) bool {
+	root, errRoot := later.Root()
+	status, errStatus := later.Status()
+	otherRoot, errOtherRoot := earlier.Root()
+	other, errOther := earlier.Status()
+	return cmp.Or(errRoot, errStatus, errOtherRoot, errOther) == nil &&
+		root.Member == otherRoot.Member && status.At.After(other.At)
 }
 
 // organisation returns whose follower this is: that of the member who signs, or the profile's.
