@@ -66,8 +66,8 @@ func readNamedKeys(row func(table, key string) ([]byte, bool), member string) []
 	}
 }
 
-// checkKeysInUse compares new keys with all rights, and new rights with the keys that nobody has
-// shown to be the member's.
+// checkKeysInUse compares new keys with all rights, and new rights with the keys that are not
+// proven to be the member's.
 func (r *dryRun) checkKeysInUse(after *stateSummary) {
 	c := compareWithWrites(r.Tx)
 	newRights := listWrittenRights(r.Tx, c)
@@ -104,7 +104,7 @@ func listWrittenRights(tx *kv.Tx, c *stateComparison) (list []right) {
 	return list
 }
 
-// warnOfKeysInUse leaves out the keys that are revoked already, of which RevokedKeyReturns warns.
+// warnOfKeysInUse leaves out the keys that are revoked already: see RevokedKeyReturns.
 func (r *dryRun) warnOfKeysInUse(named []namedKey, rights []right) {
 	byDigest := map[string][]string{}
 	for _, one := range rights {

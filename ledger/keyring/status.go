@@ -108,7 +108,7 @@ type NodeStatus struct {
 	Foreign []Name `json:"foreign,omitempty"`
 	// DiskError: the node cannot read, write or remove its files, or their folder hangs.
 	DiskError bool `json:"disk_error,omitempty"`
-	// MissingKeys counts the subjects that nobody has erased, and whose keys the best file of all
+	// MissingKeys counts the subjects that were never erased, and whose keys the best file of all
 	// nodes lacks. Only a primary that waits for another file or a vote sets it.
 	MissingKeys uint64 `json:"missing_keys,omitempty"`
 	// UnsignedReportAt is when a backup last reported without an organisation's key, in seconds

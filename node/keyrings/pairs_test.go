@@ -87,7 +87,7 @@ func (h *history) checkPair(ledger, ring moment) int {
 }
 
 // A branch is a recovery of an earlier ledger that members have abandoned. Its file alone erases
-// nobody whom a later ledger has, and with the ledger's own file nobody is missing.
+// no subject of a later ledger, and with that ledger's own file no key is missing.
 func TestNoBranchErasesASubjectWithoutAVote(t *testing.T) {
 	waited := 0
 	for seed := range soak.Choose(3, 100) {
