@@ -9,6 +9,8 @@ import (
 	"slices"
 
 	"concordat/governance/auth"
+	"concordat/governance/features"
+	"concordat/governance/orgcert"
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
 	"concordat/ledger"
@@ -241,6 +243,8 @@ func (e *Engine) callApply(ctx context.Context, tx *kv.Tx, p *Proposal, text str
 		return err
 	}
 	tables.RemoveEndedSeats(tx)
+	orgcert.RecordNaming(tx,
+		func() bool { return e.Node.Releases.AllSupport(tx, features.AlternativeNames) })
 	if why := e.Node.Releases.NewGap(tx, gaps); why != "" {
 		return newRefusal(FeatureNotSupported, "This proposal waits for the nodes: %s, which the service would use. This request was not recorded: repeat it when that seat has a newer program, and see `concordat upgrade plan`.", why)
 	}

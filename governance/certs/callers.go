@@ -17,7 +17,7 @@ func HaveAllCallersExpired(tx *kv.Tx, now time.Time) bool {
 		hasExpired, hasValid = hasExpired || isOver, hasValid || !isOver
 	}
 	tables.OrgAuthorities.EachReadable(tx, func(_, text string) {
-		roots, _ := keys.ParseCertsPEM([]byte(text)) // none after an error
+		roots, _ := keys.ParseBegunCertsPEM([]byte(text)) // none after an error
 		for _, root := range roots {
 			note(root.NotAfter)
 		}

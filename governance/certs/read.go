@@ -2,8 +2,6 @@ package certs
 
 import (
 	"bytes"
-	"crypto/x509"
-	"encoding/pem"
 	"time"
 
 	"concordat/governance/tables"
@@ -128,13 +126,9 @@ func issuerCABundles(tx *kv.Tx) (list []Certificate) {
 // certificates with one name the last to end counts, because it replaces the others.
 func bundleWindow(text []byte) (w keys.Validity, ok bool) {
 	last := map[string]keys.Validity{}
-	for range maxBundleCerts {
-		block, rest := pem.Decode(bytes.TrimSpace(text))
-		if block == nil {
-			break
-		}
-		text = rest
-		cert, err := x509.ParseCertificate(block.Bytes)
+	certs := keys.SplitCertsPEM(bytes.TrimSpace(text))
+	for _, one := range certs[:min(len(certs), maxBundleCerts)] {
+		cert, err := keys.ParseCertPEM(one)
 		if err != nil {
 			continue
 		}

@@ -51,7 +51,7 @@ func userCertificates(tx *kv.Tx) (list []Certificate) {
 // It does so beside a newer root too, since callers may still depend on the old one.
 func organisationCertificates(tx *kv.Tx) (list []Certificate) {
 	tables.OrgAuthorities.EachReadable(tx, func(name, text string) {
-		voted, err := keys.ParseCertsPEM([]byte(text))
+		voted, err := keys.ParseBegunCertsPEM([]byte(text))
 		if err != nil {
 			return
 		}

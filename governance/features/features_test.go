@@ -39,6 +39,8 @@ func TestUseFollowsFromTheTables(t *testing.T) {
 		{tables.EndpointsTable, `{"confidential":false}`, ""},
 		{tables.EndpointsTable, `{"confidential":null}`, "confidential"},
 		{tables.BuiltinAppTable, `{"name":"ledger","settings":{"confidential":true}}`, "builtin_app confidential"},
+		{tables.OrgNamingTable, tables.NamingBySubject, ""},
+		{tables.OrgNamingTable, tables.NamingByAlternativeName, "alternative_names"},
 		{tables.ClosedServiceTable, `{}`, "closed_service"},
 		{tables.UsersAccounts, `id`, "renew_user"},
 	} {

@@ -20,6 +20,9 @@ const (
 	Release4 = "0.4.0"
 )
 
+// AlternativeNames is the feature of an organisation whose callers go by their alternative names.
+const AlternativeNames = "alternative_names"
+
 // Feature is one thing that an app or a rule can use.
 type Feature struct {
 	// Name is on the ledger, so it never changes. It has no blanks.
@@ -71,6 +74,7 @@ var all = []Feature{
 	{"confidential", "0.6.0", func(tx *kv.Tx) bool { return tables.ReadPadding(tx).IsSet() }},
 	{"concordat.paddedJson", "0.6.0", rowContains(tables.ModulesTable, "concordat.paddedJson")},
 	{"closed_service", "0.6.0", hasRows(tables.ClosedServiceTable)},
+	{AlternativeNames, "0.6.0", rowContains(tables.OrgNamingTable, tables.NamingByAlternativeName)},
 }
 
 // Used returns the names of the features that a state uses.

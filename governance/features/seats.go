@@ -30,6 +30,19 @@ func Seats(tx *kv.Tx) map[string]*tables.NodeInfo {
 	return seats
 }
 
+// AllSupport reports whether each seat is known to support a feature.
+func (r *Releases) AllSupport(tx *kv.Tx, feature string) bool {
+	if r == nil {
+		return true
+	}
+	for _, seat := range Seats(tx) {
+		if !slices.Contains(r.provenSupport(seat).Features, feature) {
+			return false
+		}
+	}
+	return true
+}
+
 // Gaps has the features in use that not all seats support.
 type Gaps struct {
 	seats map[string]*tables.NodeInfo

@@ -178,6 +178,7 @@ func (x *entryCheck) buildEvent() {
 	x.checkMemberRoots()
 	x.checkFollowerKeys()
 	x.checkRevocations()
+	x.checkCallerNaming()
 	x.checkApprovals()
 	x.checkAuthorityRequest()
 	x.describeEffects()

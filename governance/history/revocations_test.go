@@ -33,6 +33,9 @@ func TestARevocationNeedsItsSignedList(t *testing.T) {
 		"do not change as":        func(tx *kv.Tx) { tx.Map(tables.RevokedCertsTable).Clear() },
 		"as a signed list says":   func(tx *kv.Tx) { tables.RevokedCerts.Put(tx, "a/1", []byte("north")) },
 		"no valid authority":      func(tx *kv.Tx) { _ = tables.Revocations.Put(tx, "north", foreign) },
+		"certificates do not":     func(tx *kv.Tx) { tables.HeldCerts.Put(tx, "a/1", []byte("b")) },
+		"revoked certificates do": func(tx *kv.Tx) { tx.Map(tables.LatestListsTable).Clear() },
+		"changes the accounts":    func(tx *kv.Tx) { tx.Map(tables.OrgNamingTable).Clear() },
 		"no proposal is accepted": func(tx *kv.Tx) { tables.OrgAuthorities.Delete(tx, "north") },
 	} {
 		t.Run(want, func(t *testing.T) {

@@ -58,7 +58,7 @@ func Read(tx *kv.Tx) *Authorities {
 }
 
 func parseAuthority(name, text string) ([]*x509.Certificate, error) {
-	certs, err := keys.ParseCertsPEM([]byte(text))
+	certs, err := keys.ParseBegunCertsPEM([]byte(text))
 	switch {
 	case !organisation.IsName(name):
 		return nil, errors.New("a name has 1 to 40 letters, digits, dots, dashes and underscores")
@@ -90,6 +90,9 @@ func CheckVote(tx *kv.Tx, name string, now time.Time) error {
 		return err
 	}
 	certs, err := parseAuthority(name, text)
+	if err == nil {
+		err = keys.CheckCertsBegun([]byte(text))
+	}
 	if err != nil {
 		return err
 	}
@@ -189,5 +192,9 @@ func isAbove(issuer, cert *x509.Certificate) bool {
 }
 
 func describe(cert *x509.Certificate) string {
-	return fmt.Sprintf("the certificate of %.100q", cert.Subject.CommonName)
+	name := cert.Subject.CommonName
+	if name == "" {
+		name = append(subjectHolder(cert.Subject), identifyingNames(cert)...).format()
+	}
+	return fmt.Sprintf("the certificate of %.100q", name)
 }

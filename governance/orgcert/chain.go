@@ -2,12 +2,14 @@ package orgcert
 
 import (
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/asn1"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"concordat/governance/tables"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 )
@@ -100,7 +102,7 @@ func checkChain(tx *kv.Tx, chain []*x509.Certificate) error {
 			return errLongSerial
 		}
 		if isRevoked(tx, issuer, chain[i]) {
-			return fmt.Errorf("%s is revoked: get a new one from its authority", describe(chain[i]))
+			return explainRevoked(tx, issuer, chain[i])
 		}
 		if err := checkEnforceable(issuer); err != nil {
 			return err
@@ -113,13 +115,24 @@ func checkChain(tx *kv.Tx, chain []*x509.Certificate) error {
 	return nil
 }
 
+func explainRevoked(tx *kv.Tx, issuer, cert *x509.Certificate) error {
+	if tables.HeldCerts.Has(tx, revocationKey(issuer, cert.SerialNumber)) {
+		return fmt.Errorf("%s is revoked while it is on hold: ask its authority to release it, or for a new one", describe(cert))
+	}
+	return fmt.Errorf("%s is revoked: get a new one from its authority", describe(cert))
+}
+
 var (
 	oidAlternativeNames = asn1.ObjectIdentifier{2, 5, 29, 17}
 	oidNameConstraints  = asn1.ObjectIdentifier{2, 5, 29, 30}
 )
 
 func findExtension(cert *x509.Certificate, id asn1.ObjectIdentifier) []byte {
-	for _, e := range cert.Extensions {
+	return findIn(cert.Extensions, id)
+}
+
+func findIn(extensions []pkix.Extension, id asn1.ObjectIdentifier) []byte {
+	for _, e := range extensions {
 		if e.Id.Equal(id) {
 			return e.Value
 		}

@@ -59,6 +59,7 @@ func (w *world) vote(name string, certs ...*pki.Identity) error {
 	}
 	return w.update(func(tx *kv.Tx) error {
 		fixture.Check(w, tables.OrgAuthorities.Put(tx, name, string(text)))
+		RecordNaming(tx, func() bool { return true })
 		return CheckVote(tx, name, now)
 	})
 }
@@ -299,10 +300,9 @@ func TestABadListIsRefused(t *testing.T) {
 	for cause, request := range map[string][]byte{
 		"no certificate revocation list": w.north.PEM,
 		"several lists":                  slices.Repeat(w.north.Revoke(t, w.south), 2),
-		"at most":                        make([]byte, maxListBytes+1),
+		"at most":                        make([]byte, MaxRequestBytes+1),
 		"serial number":                  w.north.SignList(t, entry{SerialNumber: longSerial}),
 		"critical extension":             w.north.SignList(t, entry{SerialNumber: one, ExtraExtensions: indirect}),
-		"revokes no certificate":         w.north.SignList(t, entry{SerialNumber: one, ReasonCode: 8}),
 	} {
 		fixture.Fails(t, w.revoke("north", request), cause)
 	}
@@ -326,6 +326,7 @@ func FuzzRevocation(f *testing.F) {
 	w := newWorld(f)
 	issuer := pki.CA(f, "issuer", w.north)
 	f.Add(slices.Concat(issuer.Revoke(f, w.south), issuer.PEM, w.south.PEM))
+	f.Add(slices.Concat(toDER(issuer.Revoke(f, w.south)), issuer.Cert.Raw))
 	f.Fuzz(func(t *testing.T, request []byte) {
 		tx := w.store.Begin()
 		defer tx.Release()

@@ -287,6 +287,7 @@ func (r *dryRun) checkCertificates(after *stateSummary) {
 	}
 	r.checkRenewedUsers()
 	r.checkCoveredUsers()
+	r.checkCallerNaming()
 }
 
 // checkRenewedUsers warns of a renewal that locks its user out.

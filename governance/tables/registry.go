@@ -115,6 +115,8 @@ var All = []Table{
 	jsonTable[FollowerKey](FollowerKeysTable, Native),
 	jsonTable[DisclosureRead](DisclosureReadsTable, Native),
 	jsonTable[Revocation](RevocationsTable, Native), rawTable(RevokedCertsTable),
+	jsonTable[Revocation](ListUpdatesTable, Native), rawTable(HeldCertsTable),
+	jsonTable[LatestLists](LatestListsTable, Native), rawTable(OrgNamingTable),
 	jsonCell[AuthorityCerts](AuthorityTable, Native),
 	jsonCell[UpgradeTrial](UpgradeTrialTable, Native),
 	rawCell(LostTreeTable),

@@ -30,6 +30,34 @@ func SplitCertsPEM(text []byte) (list [][]byte) {
 
 // ParseCertsPEM reads all certificates of a PEM text: at least one. A damaged one is an error.
 func ParseCertsPEM(text []byte) ([]*x509.Certificate, error) {
+	certs, err := ParseBegunCertsPEM(text)
+	if err == nil {
+		err = CheckCertsBegun(text)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return certs, nil
+}
+
+// CheckCertsBegun refuses a text with a certificate that PEM readers would pass over: one whose
+// BEGIN line is damaged, or that was saved as UTF-16 and then joined to other text.
+func CheckCertsBegun(text []byte) error {
+	begun, ended, narrow := 0, 0, bytes.ReplaceAll(text, []byte{0}, nil)
+	for _, label := range []string{pemCertificate, "X509 CERTIFICATE", "TRUSTED CERTIFICATE"} {
+		begun += bytes.Count(text, []byte("-----BEGIN "+label+"-----"))
+		ended += bytes.Count(narrow, []byte("END "+label+"-----"))
+	}
+	if ended > begun {
+		return fmt.Errorf("%w: %d certificates end in it, but only %d have a readable BEGIN line: copy the file again",
+			ErrPEM, ended, begun)
+	}
+	return nil
+}
+
+// ParseBegunCertsPEM is ParseCertsPEM without CheckCertsBegun, for rows that earlier releases have
+// stored.
+func ParseBegunCertsPEM(text []byte) ([]*x509.Certificate, error) {
 	texts := SplitCertsPEM(text)
 	certs := make([]*x509.Certificate, len(texts))
 	for i := range texts {

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 
@@ -68,12 +67,9 @@ func (c *Client) AuthorityCertificate(ctx context.Context) ([]byte, error) {
 	return text, nil
 }
 
-// parseCerts returns the certificates in a PEM file, as CertPool.AppendCertsFromPEM reads it.
-func parseCerts(text []byte) (list []*x509.Certificate) {
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
-			list = append(list, cert)
-		}
-	}
+// parseCerts returns the certificates of a PEM text, or none if one is damaged. No client is made
+// with such a file.
+func parseCerts(text []byte) []*x509.Certificate {
+	list, _ := keys.ParseCertsPEM(text)
 	return list
 }

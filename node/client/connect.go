@@ -32,7 +32,8 @@ type Credential struct {
 	token             func(context.Context) (string, error)
 }
 
-// Certificate is a TLS client certificate.
+// Certificate is a TLS client certificate, which its issuers may follow in the file. The client
+// reads both files again when they change.
 func Certificate(certFile, keyFile string) Credential {
 	return Credential{certFile: certFile, keyFile: keyFile}
 }
@@ -70,6 +71,7 @@ func (s Settings) Connect(urls []string, trustFile string, as Credential) (*Clie
 		}
 		o.ServiceCert = []byte(parseTrust(text).Service)
 	}
+	stamps := as.stampFiles()
 	signer, err := as.loadKey(&o)
 	if err != nil {
 		return nil, err
@@ -79,6 +81,9 @@ func (s Settings) Connect(urls []string, trustFile string, as Credential) (*Clie
 		return nil, err
 	}
 	c.caller = caller{token: as.token, signer: signer}
+	if o.Identity != nil {
+		s.addRenewal(c, o, as, stamps)
+	}
 	return c, nil
 }
 

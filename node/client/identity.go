@@ -14,14 +14,18 @@ import (
 	"concordat/ledger/keys"
 )
 
-// VaultIdentity returns a client certificate whose key is in a vault. The signer is called once for
-// each connection, until the context ends.
+// VaultIdentity returns a client certificate whose key is in a vault. Its issuers may follow it in
+// cert. The signer is called once for each connection, until the context ends.
 func VaultIdentity(ctx context.Context, cert []byte, by Signer) (*tls.Certificate, error) {
-	parsed, err := keys.ParseCertPEM(cert)
+	certs, err := keys.ParseCertsPEM(cert)
 	if err != nil {
 		return nil, err
 	}
-	key, err := keys.CertKey(parsed)
+	var chain [][]byte
+	for _, c := range certs {
+		chain = append(chain, c.Raw)
+	}
+	key, err := keys.CertKey(certs[0])
 	if err != nil {
 		return nil, err
 	}
@@ -30,7 +34,7 @@ func VaultIdentity(ctx context.Context, cert []byte, by Signer) (*tls.Certificat
 		521: tls.ECDSAWithP521AndSHA512,
 	}[key.Params().BitSize]
 	return &tls.Certificate{
-		Certificate: [][]byte{parsed.Raw}, Leaf: parsed, PrivateKey: vaultKey{ctx, key, by},
+		Certificate: chain, Leaf: certs[0], PrivateKey: vaultKey{ctx, key, by},
 		SupportedSignatureAlgorithms: []tls.SignatureScheme{scheme},
 	}, nil
 }

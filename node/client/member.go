@@ -56,7 +56,15 @@ func LoadMember(certFile, keyFile string) (*Member, error) {
 
 // Identity makes a user's or member's TLS client certificate from PEM.
 func Identity(cert, key []byte) (*tls.Certificate, error) {
-	c, err := tls.X509KeyPair(cert, key)
+	certs, err := keys.ParseCertsPEM(cert) // package tls would skip a damaged one
+	if err != nil {
+		return nil, fmt.Errorf("client certificate: %w", err)
+	}
+	var chain []byte
+	for _, c := range certs {
+		chain = append(chain, keys.CertPEM(c.Raw)...)
+	}
+	c, err := tls.X509KeyPair(chain, key)
 	if err != nil {
 		return nil, fmt.Errorf("client certificate: %w", err)
 	}

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"crypto/tls"
-	"io"
 	"iter"
 	"net/http"
 	"strings"
@@ -49,9 +48,7 @@ func (t *readerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return response, err
 	}
 	for identity := range identities {
-		const maxRefusalBytes = 4 << 10
-		_, _ = io.CopyN(io.Discard, response.Body, maxRefusalBytes) // so that the connection stays
-		_ = response.Body.Close()
+		discardRefusal(response)
 		response, err = t.retryAs(identity, r)
 		if !isRefusedAsStranger(response, err) {
 			break
@@ -112,18 +109,23 @@ func (t *readerTransport) CloseIdleConnections() {
 	}
 }
 
-// addReaders lets a client present the identities of WithReaders. Those connections verify the
-// service as its own do.
+// addReaders lets a client present the identities of WithReaders.
 func (s Settings) addReaders(c *Client, o Options) {
 	c.http.Transport = &readerTransport{
 		base: c.http.Transport, byCert: map[string]http.RoundTripper{},
-		connect: func(identity *tls.Certificate) (http.RoundTripper, error) {
-			o.Identity = identity
-			reader, err := s.newClient(o)
-			if err != nil {
-				return nil, err
-			}
-			return reader.http.Transport, nil
-		},
+		connect: s.transportMaker(o),
+	}
+}
+
+// transportMaker returns a function that makes the transport for another identity. Its connections
+// verify the service as the client's own do.
+func (s Settings) transportMaker(o Options) func(*tls.Certificate) (http.RoundTripper, error) {
+	return func(identity *tls.Certificate) (http.RoundTripper, error) {
+		o.Identity = identity
+		other, err := s.newClient(o)
+		if err != nil {
+			return nil, err
+		}
+		return other.http.Transport, nil
 	}
 }

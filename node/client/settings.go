@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -8,6 +9,8 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+
+	"concordat/ledger/keys"
 )
 
 // Settings are for programs that need more than Connect and ConnectProfile give. Each field may be
@@ -44,8 +47,14 @@ func (s Settings) tlsConfig(trusted []byte) (*tls.Config, error) {
 	if conf.RootCAs != nil {
 		roots = conf.RootCAs.Clone()
 	}
-	if !roots.AppendCertsFromPEM(trusted) {
+	certs, err := keys.ParseCertsPEM(trusted)
+	if err != nil && !bytes.Contains(trusted, []byte("CERTIFICATE-----")) {
 		return nil, errors.New("service certificate: no PEM certificate found in it")
+	} else if err != nil {
+		return nil, fmt.Errorf("service certificate: %w", err)
+	}
+	for _, cert := range certs {
+		roots.AddCert(cert)
 	}
 	conf.RootCAs = roots
 	return conf, nil

@@ -62,14 +62,18 @@ func FuzzVaultSignature(f *testing.F) {
 func TestAVaultSignsAHandshake(t *testing.T) {
 	key, cert, err := keys.NewIdentity(rand.Reader, elliptic.P384(), "vaulted", year)
 	fixture.Check(t, err)
-	identity := fixture.Must(client.VaultIdentity(t.Context(), cert,
+	_, issuer, err := keys.NewIdentity(rand.Reader, elliptic.P256(), "issuer", year)
+	fixture.Check(t, err)
+	identity := fixture.Must(client.VaultIdentity(t.Context(), append(cert, issuer...),
 		func(_ context.Context, s *client.ToSign) ([]byte, error) {
 			digest := fixture.Must(base64.StdEncoding.DecodeString(s.Value))(t)
 			fixture.Equal(t, [2]int{int(s.Alg), len(digest)}, [2]int{-35, 48})
 			return key.SignRaw(rand.Reader, digest)
 		}))(t)
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
-		s := httptest.NewUnstartedServer(http.NotFoundHandler())
+		s := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			fixture.Equal(t, len(r.TLS.PeerCertificates), 2, "the issuer is sent too")
+		}))
 		s.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert, MaxVersion: version}
 		s.StartTLS()
 		defer s.Close()

@@ -59,7 +59,7 @@ func (c *Client) Submit(ctx context.Context, method, path string, body any,
 	if err != nil {
 		return nil, &CallError{Outcome: ErrNotRun, Cause: err}
 	}
-	return w.run(ctx, options)
+	return w.run(withWriteIdentity(ctx), options)
 }
 
 // Read gets a resource, with all that was committed before the call and nothing uncommitted. Its

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"concordat/governance/orgcert"
 	"concordat/governance/tables"
 	"concordat/ledger/base/jsondoc"
 	"concordat/node/config"
@@ -253,14 +254,19 @@ var authorities = map[string]server.Authority{
 func newServerInterface(name string, i *config.Interface, c *config.Node) *server.Interface {
 	h := i.HTTP.OrDefault()
 	maxProposal := toServerLimit(i.HTTP.MaxProposal())
+	maxList := maxProposal
+	if maxList.Bytes > orgcert.MaxRequestBytes {
+		maxList = server.Limit{Bytes: orgcert.MaxRequestBytes, Text: "16MB"}
+	}
 	out := &server.Interface{
 		Name: name, Authority: authorities[i.Endorsement.Authority],
 		HTTP2: i.AppProtocol == "HTTP2", Hybrid: i.HybridKeyExchange == nil || *i.HybridKeyExchange,
 		Limits: server.Limits{
 			Body: toServerLimit(h.MaxBody), Header: toServerLimit(h.MaxHeader),
 			BodyByPath: map[string]server.Limit{
-				"/gov/members/proposals:create":  maxProposal,
-				"/gov/members/proposals:preview": maxProposal,
+				"/gov/members/proposals:create":     maxProposal,
+				"/gov/members/proposals:preview":    maxProposal,
+				"/gov/service/authorities/*:revoke": maxList,
 			},
 			Headers: int(h.MaxHeaders),
 			Target:  toServerLimit(h.MaxTarget),

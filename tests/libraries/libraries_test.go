@@ -38,6 +38,7 @@ func TestNoTransferIsLostOrDoubled(t *testing.T) {
 	t.Run("the tutorial", func(t *testing.T) { runTutorial(t, programs) })
 	t.Run("the page of dev", func(t *testing.T) { runDevPrograms(t, programs) })
 	t.Run("thousands at once", func(t *testing.T) { runBatches(t, programs) })
+	t.Run("renewals", func(t *testing.T) { runRenewals(t, programs) })
 	t.Run("transfers", func(t *testing.T) { runTransfers(t, programs) })
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"concordat/governance/jwtkeys"
 	"concordat/ledger/base/textfile"
+	"concordat/ledger/keys"
 )
 
 // Limits of the work and memory that an issuer can cost this node.
@@ -55,6 +56,11 @@ func (f Fetcher) Fetch(ctx context.Context, i Issuer) ([]byte, error) {
 		return nil, err
 	}
 	jwks, err := fetchKeySet(ctx, client, i)
+	if _, isUntrusted := errors.AsType[x509.UnknownAuthorityError](err); isUntrusted {
+		if _, damage := keys.ParseCertsPEM([]byte(i.PEM)); damage != nil {
+			err = fmt.Errorf("%w; a part of the CA bundle cannot be read: %w", err, damage)
+		}
+	}
 	if cause := context.Cause(ctx); err != nil && cause != nil {
 		return nil, cause // the error of a broken connection says nothing
 	}
@@ -90,7 +96,11 @@ func fetchKeySet(ctx context.Context, client *http.Client, i Issuer) ([]byte, er
 // newHTTPClient trusts the bundle alone. It uses each connection once: refreshes are rare.
 func (f Fetcher) newHTTPClient(i Issuer) (*http.Client, error) {
 	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM([]byte(i.PEM)) {
+	hasRoot := false
+	for _, one := range keys.SplitCertsPEM([]byte(i.PEM)) {
+		hasRoot = roots.AppendCertsFromPEM(one) || hasRoot // Fetch names an unreadable one
+	}
+	if !hasRoot {
 		return nil, fmt.Errorf("the CA bundle %q holds no certificate: set it with set_ca_cert_bundle", i.Bundle)
 	}
 	return &http.Client{

@@ -64,21 +64,22 @@ func (r Reader) ParseCert(name string, content []byte) ([]byte, error) {
 	return encodeCerts(name, blocks)
 }
 
-// ReadAuthorities is like ReadCert, for TLS certificate authorities. It leaves out certificates
-// that cannot be read, as TLS does, because old lists have some.
-func (r Reader) ReadAuthorities(name string) ([]byte, error) {
+// ReadAuthorities is like ReadCert, for TLS certificate authorities. Old lists have certificates
+// that cannot be read. It leaves those out, as TLS does, and returns how many they were.
+func (r Reader) ReadAuthorities(name string) (certs []byte, leftOut int, err error) {
 	blocks, err := r.readBlocks(name, false)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	parsable := slices.DeleteFunc(slices.Clone(blocks), func(b *pem.Block) bool {
 		_, err := x509.ParseCertificate(b.Bytes)
 		return b.Type == labelCertificate && err != nil
 	})
 	if certs, err := encodeCerts(name, parsable); err == nil {
-		return certs, nil
+		return certs, len(blocks) - len(parsable), nil
 	}
-	return encodeCerts(name, blocks)
+	certs, err = encodeCerts(name, blocks)
+	return certs, 0, err
 }
 
 // ParsePublicKey returns the public key in a file that was read already, as PEM.
@@ -170,7 +171,12 @@ func encodeCerts(name string, blocks []*pem.Block) ([]byte, error) {
 			continue
 		}
 		if len(block.Bytes) == 0 {
-			return nil, fmt.Errorf("%s: the first certificate in it is damaged: copy the file again", name)
+			which := "the first"
+			if out != nil {
+				which = "a further"
+			}
+			return nil, fmt.Errorf("%s: %s certificate in it is damaged: copy the file again", name,
+				which)
 		}
 		if _, err := x509.ParseCertificate(block.Bytes); err != nil {
 			return nil, fmt.Errorf("%s: a certificate in it cannot be read: %w", name, err)

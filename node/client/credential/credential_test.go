@@ -148,18 +148,39 @@ func TestNoOtherCertificateIsTaken(t *testing.T) {
 	cert, other := readTestdata(t, "cert.pem"), readTestdata(t, "other.pem")
 	for what, first := range map[string][]byte{
 		"damaged": bytes.Replace(cert, []byte("M"), []byte("*"), 1), "cut short": cert[:200],
-		"indented":                bytes.ReplaceAll(cert, []byte("\n"), []byte("\n    ")),
+		"without its first line":  cert[5:],
 		"cut short after its key": append(readTestdata(t, "key.pem"), cert[:200]...),
 	} {
 		got, err := (credential.Reader{}).ReadCert(write(t,
 			append(bytes.Clone(first), "\n"+string(other)...)))
-		if !fixture.ErrorContains(err, "the first certificate in it is damaged") {
+		if !fixture.ErrorContains(err, "certificate in it is damaged") {
 			t.Errorf("%s: %s, %v", what, got, err)
 		}
 	}
-	if got, err := (credential.Reader{}).ReadCert(write(t,
-		append(bytes.Clone(cert), other[:200]...))); err != nil || !bytes.Equal(got, cert) {
-		t.Errorf("a damaged one after it: %s, %v", got, err)
+}
+
+func TestNoCertificateOfAJoinedFileIsDropped(t *testing.T) {
+	cert, other := string(readTestdata(t, "cert.pem")), string(readTestdata(t, "other.pem"))
+	read := func(text string) ([]byte, error) {
+		return credential.Reader{}.ReadCert(write(t, []byte(text)))
+	}
+	indent := func(text string) string { return "  " + strings.ReplaceAll(text, "\n", "\n  ") }
+	for what, text := range map[string]string{
+		"byte order marks":  "\uFEFF" + cert + "\uFEFF" + other,
+		"the last indented": cert + indent(other), "the first indented": indent(cert) + other,
+		"no line between": strings.TrimSpace(cert) + other,
+		"in one line":     cert + strings.ReplaceAll(other, "\n", " "),
+	} {
+		fixture.Equal(t, string(fixture.Must(read(text))(t, what)), cert+other, what)
+	}
+	block, _ := pem.Decode([]byte(other))
+	for what, text := range map[string]string{
+		"cut short": cert + other[:200], "no first line": cert + other[28:],
+		"a lost dash": cert + other[1:], "damaged": cert + strings.Replace(other, "M", "*", 1),
+		"UTF-16":    cert + strings.Join(strings.Split(other, ""), "\x00"),
+		"after DER": string(block.Bytes) + "\n" + cert, "before DER": cert + string(block.Bytes),
+	} {
+		fixture.Fails(t, fixture.Err(read(text)), "certificate in", what)
 	}
 }
 

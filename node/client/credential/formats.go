@@ -16,6 +16,7 @@ import (
 	"github.com/smallstep/pkcs7"
 
 	"concordat/ledger/base/textfile"
+	"concordat/ledger/keys"
 )
 
 // decodeAnyFormat reads a file of any form as if it were PEM.
@@ -26,10 +27,13 @@ func decodeAnyFormat(b []byte) ([]*pem.Block, error) {
 	if label := detectDERLabel(b); label != "" {
 		return normalizeLabels([]*pem.Block{{Type: label, Bytes: b}})
 	}
+	if joinsDERCert(b) {
+		return nil, errors.New("it joins a certificate in DER with more: convert each part with `openssl x509 -inform DER`, and join those")
+	}
 	text := textfile.DecodeLenient(b) // the text around PEM may be in any encoding
 	blocks := decodePEM(text)
 	if len(blocks) == 0 {
-		blocks = decodeMangledPEM(text)
+		blocks = decodeBareBase64(text)
 	}
 	if len(blocks) == 0 {
 		return nil, explainMissingPEM(text)
@@ -37,26 +41,49 @@ func decodeAnyFormat(b []byte) ([]*pem.Block, error) {
 	return normalizeLabels(blocks)
 }
 
-// decodePEM reads PEM, and skips damaged blocks. Only a damaged first certificate stays, without
-// its content. Otherwise the next one, perhaps that of an issuer, would be taken for it.
+// decodePEM reads each block of a text by itself, since joined files may differ in their form. A
+// damaged block with certificates stays as a certificate without content, so that none is dropped
+// unnoticed. Other damaged blocks are skipped.
 func decodePEM(text []byte) (blocks []*pem.Block) {
-	for {
-		block, rest := pem.Decode(text)
-		if block == nil {
-			return blocks
-		}
-		begun := bytes.Count(text[:len(text)-len(rest)],
-			[]byte("-----BEGIN "+labelCertificate+"-----"))
-		if block.Type == labelCertificate {
-			begun--
-		}
-		if begun > 0 && !slices.ContainsFunc(blocks, func(b *pem.Block) bool {
-			return b.Type == labelCertificate
-		}) {
+	begin := []byte("-----BEGIN ")
+	for _, rest := range bytes.Split(text, begin)[1:] {
+		one := slices.Concat(begin, rest)
+		label, _, _ := strings.Cut(string(rest), "-")
+		if block, _ := pem.Decode(one); block != nil {
+			blocks = append(blocks, block)
+		} else if mangled := decodeMangledPEM(one); len(mangled) > 0 {
+			blocks = append(blocks, mangled...)
+		} else if certLabel.MatchString(label) {
 			blocks = append(blocks, &pem.Block{Type: labelCertificate})
 		}
-		blocks, text = append(blocks, block), rest
 	}
+	if !slices.ContainsFunc(blocks, func(b *pem.Block) bool { return len(b.Bytes) > 0 }) {
+		return nil
+	}
+	if keys.CheckCertsBegun(text) != nil {
+		blocks = append(blocks, &pem.Block{Type: labelCertificate})
+	}
+	return blocks
+}
+
+// certLabel matches the labels of blocks that hold certificates.
+var certLabel = regexp.MustCompile(`CERTIFICATE$|^PKCS|^CMS$`)
+
+// joinsDERCert reports whether a certificate in DER begins a file that has more, or follows its PEM.
+func joinsDERCert(b []byte) bool {
+	split := func(der []byte) (isCert, hasMore bool) {
+		var first asn1.RawValue
+		rest, err := asn1.Unmarshal(der, &first)
+		return err == nil && detectDERLabel(first.FullBytes) == labelCertificate,
+			len(bytes.TrimSpace(rest)) > 0
+	}
+	if isCert, hasMore := split(b); isCert && hasMore {
+		return true
+	}
+	return slices.ContainsFunc(bytes.Split(b, []byte("-----"))[1:], func(part []byte) bool {
+		isCert, _ := split(bytes.TrimLeft(part, "\r\n"))
+		return isCert
+	})
 }
 
 // mangledPEM matches PEM whose line breaks were lost or moved: in one line, indented, or with \n as
@@ -74,10 +101,11 @@ func decodeMangledPEM(text []byte) (blocks []*pem.Block) {
 			blocks = append(blocks, &pem.Block{Type: string(m[1]), Bytes: der})
 		}
 	}
-	if len(blocks) > 0 {
-		return blocks
-	}
-	// without the BEGIN and END lines, as vaults return it
+	return blocks
+}
+
+// decodeBareBase64 reads PEM without its BEGIN and END lines, as vaults return it.
+func decodeBareBase64(text []byte) (blocks []*pem.Block) {
 	der, err := base64.StdEncoding.DecodeString(whitespaceStripper.Replace(string(text)))
 	if label := detectDERLabel(der); err == nil && label != "" {
 		blocks = append(blocks, &pem.Block{Type: label, Bytes: der})

@@ -3,6 +3,7 @@ package gov
 import (
 	"errors"
 	"net/http"
+	"sync"
 	"time"
 
 	"concordat/governance/orgcert"
@@ -13,16 +14,25 @@ import (
 
 const codeAlreadyRevoked = "AlreadyRevoked"
 
+// largeListBytes is the size above which a node works on one revocation list at a time. Anybody may
+// send a published list again, and its entries take many times their size in memory.
+const largeListBytes = 1 << 20
+
 // authorityEndpoints are about the certificate authorities of organisations. A revocation carries
 // its own signature, so anybody may send one, and it must not take the lock of members' writes.
 func (h *Handlers) authorityEndpoints() []frontend.Endpoint {
 	const path = "/service/authorities"
+	var largeList sync.Mutex
 	return []frontend.Endpoint{
 		readEndpoint(path, listAuthorities),
 		{
 			Verb: http.MethodPost, Path: path + "/{name}:revoke", Mode: frontend.ReadWrite,
 			Hidden: true, After: frontend.AfterCommit,
 			Handler: requireVersion(allVersions, func(c *frontend.Context) error {
+				if len(c.Req.Body) > largeListBytes {
+					largeList.Lock()
+					defer largeList.Unlock()
+				}
 				return revokeCertificates(c, h.engine.Node.Now())
 			}),
 		},
@@ -49,11 +59,13 @@ func revokeCertificates(c *frontend.Context, now time.Time) error {
 	case !tables.Bytes(tables.OrgAuthorities).Has(tx, name):
 		return notFound("No organisation of this name has an authority.")
 	}
-	count, err := orgcert.Revoke(tx, name, c.Req.Body, now)
+	r, err := orgcert.Revoke(tx, name, c.Req.Body, now)
 	status, code := http.StatusBadRequest, frontend.CodeInvalidInput
 	switch {
+	case err == nil && len(r.Released) > 0:
+		return respondJSON(c, jsonObject{"revoked": len(r.Keys), "released": len(r.Released)})
 	case err == nil:
-		return respondJSON(c, jsonObject{"revoked": count})
+		return respondJSON(c, jsonObject{"revoked": len(r.Keys)})
 	case errors.Is(err, orgcert.ErrSigner):
 		status, code = http.StatusUnauthorized, frontend.CodeInvalidAuthenticationInfo
 	case errors.Is(err, orgcert.ErrReplayed):

@@ -39,15 +39,24 @@ type Limits struct {
 	Streams    uint32
 	WindowSize uint32
 	FrameSize  uint32
-	// BodyByPath replaces Body for a POST to one of these paths, if it is larger.
+	// BodyByPath replaces Body for a POST to one of these paths, if it is larger. One * in a path
+	// stands for any text.
 	BodyByPath map[string]Limit
 }
 
 // bodyLimit returns the limit for the body of a request.
 func (l *Limits) bodyLimit(req *Request) Limit {
+	if req.Method != "POST" {
+		return l.Body
+	}
 	path, _, _ := strings.Cut(req.Target, "?")
-	if larger := l.BodyByPath[path]; req.Method == "POST" && larger.Bytes > l.Body.Bytes {
-		return larger
+	for pattern, larger := range l.BodyByPath {
+		prefix, suffix, hasWildcard := strings.Cut(pattern, "*")
+		matches := path == pattern ||
+			hasWildcard && strings.HasPrefix(path, prefix) && strings.HasSuffix(path, suffix)
+		if matches && larger.Bytes > l.Body.Bytes {
+			return larger
+		}
 	}
 	return l.Body
 }

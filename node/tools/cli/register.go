@@ -205,23 +205,15 @@ func (f *registerFlags) loadVaultIssuer(ctx context.Context) (*issuer.Issuer, er
 	if err != nil {
 		return nil, fmt.Errorf("issuer certificate: %w", err)
 	}
-	certs, err := keys.ParseCertsPEM(text)
-	if err != nil {
-		return nil, fmt.Errorf("issuer certificate: %w", err)
-	}
 	sign, err := cmdutil.NewProgramSigner(f.issuerSigner)
 	if err != nil {
 		return nil, err
 	}
-	id, err := client.VaultIdentity(ctx, keys.CertPEM(certs[0].Raw), sign)
+	id, err := client.VaultIdentity(ctx, text, sign)
 	if err != nil {
 		return nil, fmt.Errorf("issuer certificate: %w", err)
 	}
-	var chain [][]byte
-	for _, cert := range certs {
-		chain = append(chain, cert.Raw)
-	}
-	return issuer.New(f.did, id.PrivateKey.(crypto.Signer), chain)
+	return issuer.New(f.did, id.PrivateKey.(crypto.Signer), id.Certificate)
 }
 
 func createIssuerFiles() error {

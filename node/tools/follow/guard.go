@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"slices"
@@ -122,8 +121,8 @@ func hasOnlyAuthorities(text []byte) bool {
 
 // hasOneKey reports whether all certificates in a PEM file have the same key.
 func hasOneKey(certs []byte) bool {
-	for b, rest := pem.Decode(certs); b != nil; b, rest = pem.Decode(rest) {
-		if keyID(pem.EncodeToMemory(b)) != keyID(certs) {
+	for _, cert := range keys.SplitCertsPEM(certs) {
+		if keyID(cert) != keyID(certs) {
 			return false
 		}
 	}

@@ -6,7 +6,6 @@ package follow
 import (
 	"context"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"maps"
 	"slices"
@@ -135,8 +134,8 @@ type serviceSearch struct {
 
 // addCerts adds the services and authorities in a PEM text.
 func (s *serviceSearch) addCerts(text []byte) {
-	for b, rest := pem.Decode(text); b != nil; b, rest = pem.Decode(rest) {
-		switch cert, err := x509.ParseCertificate(b.Bytes); {
+	for _, one := range keys.SplitCertsPEM(text) {
+		switch cert, err := keys.ParseCertPEM(one); {
 		case err != nil:
 		case keys.IsAuthority(cert):
 			s.authorities = append(s.authorities, cert)

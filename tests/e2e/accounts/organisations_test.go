@@ -123,6 +123,8 @@ func TestOrganisations(t *testing.T) {
 	}
 	run("proofs", testBothPartiesGetProofs)
 	run("expiry", testARootsExpiryWarns)
+	run("alternative names", testAlternativeNames)
+	run("holds", testAHoldIsReleased)
 	run("revocation", testRevocation)
 	t.Run("renewal", func(t *testing.T) { testRenewalUnderLoad(s.On(t)) })
 }
@@ -189,24 +191,22 @@ func testARootsExpiryWarns(s *service.Service, _, _ bank) {
 
 func testRevocation(s *service.Service, north, south bank) {
 	backup := s.Backups()[0]
-	revoke := func(name string, by bank, id *pki.Identity) *service.Reply {
-		list := string(by.issuer.Revoke(s, id)) + string(by.issuer.PEM)
-		return service.Send(s, s.HTTP(""), "POST",
-			backup.URL+"/gov/service/authorities/"+name+":revoke", nil, list)
-	}
+	revoke := func(name string, list []byte) *service.Reply { return sendList(s, backup.URL, name, list) }
 	for _, url := range []string{backup.URL, "https://" + service.Addresses(s, backup.Dir)["two"]} {
 		id := pki.Client(s, "pay", south.issuer)
 		stolen := south.connect(id)
 		open := stolen.stream(url + "/js/org/events")
-		revoke("south", north, id).Refused(401, "InvalidAuthenticationInfo", "organisation north")
-		revoke("east", south, id).Refused(404, "ResourceNotFound")
+		list := append(south.issuer.Revoke(s, id), south.issuer.PEM...)
+		revoke("south", append(north.issuer.Revoke(s, id), north.issuer.PEM...)).
+			Refused(401, "InvalidAuthenticationInfo", "organisation north")
+		revoke("east", list).Refused(404, "ResourceNotFound")
 		stolen.post(url+"/js/org/pay", "[]").Must(200)
 
-		revoke("south", south, id).Must(200).IsJSON(`{"revoked":1}`)
+		revoke("south", list).Must(200).IsJSON(`{"revoked":1}`)
 		stolen.post(url+"/js/org/pay", "[]").Must(401).Contains("is revoked")
 		stolen.get(url + "/go/org/events").Must(401).Contains("is revoked")
 		open.expectEnd(401)
-		revoke("south", south, id).Refused(409, "AlreadyRevoked")
+		revoke("south", list).Refused(409, "AlreadyRevoked")
 	}
 	open := south.newCaller("pay").stream(backup.URL + "/go/org/events")
 	pass(s, "remove_organisation_authority", service.Args{"name": "south"})

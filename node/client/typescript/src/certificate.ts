@@ -49,6 +49,14 @@ export function decodePem(pem: Data, label: string): Uint8Array {
   return base64.decode(body.replace(/[ \t\r\n]/g, ""));
 }
 
+/** Counts also the certificates that have lost one boundary, or were saved as UTF-16. */
+export function countCertificates(text: string): number {
+  const narrow = text.replaceAll("\0", "");
+  const count = (boundary: string) =>
+    narrow.split(new RegExp(`${boundary} (?:X509 |TRUSTED )?CERTIFICATE-----`)).length - 1;
+  return Math.max(count("BEGIN"), count("END"));
+}
+
 /** Decodes all blocks with a label, in a file that a person may have edited. */
 export function decodeAllPem(pem: Data, label: string): Uint8Array[] {
   const lines = toText(pem).split("\n");
@@ -56,6 +64,9 @@ export function decodeAllPem(pem: Data, label: string): Uint8Array[] {
     .map((line) => line.trim())
     .join("\n")
     .split(`-----BEGIN ${label}-----`);
+  if (label === "CERTIFICATE" && countCertificates(toText(pem)) > blocks.length - 1) {
+    throw new TypeError("a certificate is damaged, or not in plain PEM: copy the file again");
+  }
   // An empty block stands for none, so that it throws too.
   return (blocks.length > 1 ? blocks.slice(1) : [""]).map((block) =>
     decodePem(`-----BEGIN ${label}-----${block}`, label),

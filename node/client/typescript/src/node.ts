@@ -1,13 +1,15 @@
 // The entry point `concordat`, for Node.js.
-import { createPrivateKey } from "node:crypto";
+import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createSecureContext, type SecureContext } from "node:tls";
 import { type Data, toText } from "./bytes.js";
-import { encodePem } from "./certificate.js";
+import { countCertificates, encodePem } from "./certificate.js";
 import { Client, type ClientOptions } from "./client.js";
 import type { RequestCredential, Signer } from "./credential.js";
 import { checkOptions } from "./options.js";
 import { readProfile } from "./profile.js";
+import { RenewingTransport } from "./renewal.js";
+import type { Transport } from "./transport.js";
 import { NodeTransport } from "./transport-node.js";
 import { parseTrust } from "./trust.js";
 
@@ -19,6 +21,10 @@ export interface Credential extends RequestCredential {
   cert?: Data;
   /** Its private key, in PEM. */
   key?: Data;
+  /** The path of the certificate, in place of `cert`. It is read again when it changes. */
+  certFile?: string;
+  /** The path of its key, in place of `key`. It is read again when it changes. */
+  keyFile?: string;
 }
 
 export interface ConnectOptions extends ClientOptions {
@@ -40,13 +46,13 @@ export function connect(
   credential: Credential = {},
   options: ConnectOptions = {},
 ): Client {
-  checkOptions("the credential", credential, ["cert", "key", "token", "signer"]);
+  checkOptions("the credential", credential, ["cert", "key", "certFile", "keyFile", "token", "signer"]);
   checkOptions("connect", options, ["timeout", "maxConnections", "proxy", "secureContext"]);
   const { token, signer } = credential;
-  const { timeout, maxConnections, proxy, secureContext } = options;
+  const { timeout, maxConnections } = options;
   return new Client(
     urls,
-    new NodeTransport(prepareTls(ca, credential, secureContext), proxy),
+    openTransport(ca, credential, options),
     { token, signer: signer && withPkcs8(signer) },
     { timeout, maxConnections },
   );
@@ -67,6 +73,39 @@ export function connectProfile(
   return connect(urls, readFileSync(serviceCert), credential, options);
 }
 
+function openTransport(
+  ca: Data | null,
+  credential: Credential,
+  { proxy, secureContext }: ConnectOptions,
+): Transport {
+  const open = (pair: Credential) => new NodeTransport(prepareTls(ca, pair, secureContext), proxy);
+  const { cert, key, certFile, keyFile } = credential;
+  if (certFile === undefined && keyFile === undefined) return open(credential);
+  if (typeof certFile !== "string" || typeof keyFile !== "string" || cert || key) {
+    throw new TypeError("give both certFile and keyFile as paths, and neither cert nor key");
+  }
+  // The error of a missing file would quote a private key.
+  if ((certFile + keyFile).includes("-----BEGIN")) throw new TypeError("give PEM as cert and key");
+  return new RenewingTransport([certFile, keyFile], () => {
+    const pair = { cert: readFileSync(certFile), key: readFileSync(keyFile) };
+    // Node.js takes an empty file for none, and a key of another kind than the certificate's.
+    if (!new X509Certificate(pair.cert).checkPrivateKey(createPrivateKey(pair.key))) {
+      throw new TypeError("the key does not belong to the certificate");
+    }
+    return open(pair);
+  });
+}
+
+/** Node.js would skip a certificate that is indented, or has lost its first line. */
+function checkChain(cert: Data): string {
+  const text = toText(cert);
+  const begun = text.match(/^\uFEFF?-----BEGIN [A-Z0-9 ]*CERTIFICATE-----/gm) ?? [];
+  if (begun.length < countCertificates(text)) {
+    throw new TypeError("a certificate of the client is damaged or indented: copy the file again");
+  }
+  return text;
+}
+
 function prepareTls(
   ca: Data | null,
   { cert, key }: Credential,
@@ -78,7 +117,7 @@ function prepareTls(
   if (!own) {
     return createSecureContext({
       ca: trusted,
-      cert: cert && toText(cert),
+      cert: cert && checkChain(cert),
       key: key && toText(key),
     });
   }

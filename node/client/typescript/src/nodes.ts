@@ -114,7 +114,7 @@ export class Nodes {
       const silence = Math.min(SILENCE_TIMEOUT_MS, deadline - performance.now());
       const sent = request.body?.length ?? 0;
       const response = await withSilenceTimeout(silence, sent, cutOff, (signal, onReceived) =>
-        this.#transport.send(url, { ...request, headers, onReceived }, signal),
+        this.#transport.send(url, { ...request, headers, onReceived, call: rules }, signal),
       );
       const result = new Result(response, await proofOf(response, request.body));
       const { host } = new URL(url);

@@ -15,7 +15,7 @@ export abstract class CallError extends Error {
   readonly idempotencyKey?: string;
 
   constructor(summary: string, { result, idempotencyKey, cause }: CallDetails) {
-    const answer = result && [result.status, JSON.stringify(result.error)].join(" ").trim();
+    const answer = result && [result.status, JSON.stringify(result.error), ...readCauses(result)].join(" ").trim();
     const reason = cause instanceof Error ? cause.message : answer;
     super(reason ? `${summary}: ${reason}` : summary, { cause });
     this.result = result;
@@ -58,5 +58,16 @@ export class OutcomeUnknownError extends CallError {
     // `submit` refuses an empty key, and would take `undefined` as a new request.
     const { idempotencyKey = "" } = details;
     super("the request may have written", { ...details, idempotencyKey });
+  }
+}
+
+/** Returns why each policy has refused the caller, which only the details of a 401 say. */
+function readCauses(result: Result): string[] {
+  if (result.status !== 401) return [];
+  try {
+    const { details } = result.json<{ error: { details: { message: unknown }[] } }>().error;
+    return details.slice(0, 8).map(({ message }) => JSON.stringify(String(message).slice(0, 400)));
+  } catch {
+    return [];
   }
 }

@@ -10,6 +10,8 @@ export interface HttpRequest {
   body?: Uint8Array;
   /** Is told of each part of the response's body. */
   onReceived?: (bytes: number) => void;
+  /** Is the same object for all attempts of a call, and says whether an earlier one may have run. */
+  call?: { readonly inDoubt: boolean };
 }
 
 export interface HttpResponse {

@@ -94,7 +94,7 @@ func (a app) runCmd() *cobra.Command {
 
 func (a app) runBackup(c *cobra.Command, f *runFlags, target string) error {
 	ctx := c.Context()
-	to, err := f.target.openStore(a.Env, target, true)
+	to, err := f.target.openStore(a.App, target, true)
 	if err != nil {
 		return err
 	}
@@ -353,7 +353,7 @@ func (a app) runVerification(ctx context.Context, f *verifyFlags, target string,
 			return cmdutil.Usagef("--at-least %q: %w", f.atLeast, err)
 		}
 	}
-	from, err := f.target.openStore(a.Env, target, false)
+	from, err := f.target.openStore(a.App, target, false)
 	if err != nil {
 		return err
 	}

@@ -49,7 +49,7 @@ func (a app) retireCmd() *cobra.Command {
 }
 
 func (a app) checkHasNoKeyring(ctx context.Context, f *runFlags, target string) error {
-	store, err := f.target.openStore(a.Env, target, true) // the whole directory may be gone
+	store, err := f.target.openStore(a.App, target, true) // the whole directory may be gone
 	if err != nil {
 		return err
 	}

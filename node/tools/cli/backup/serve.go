@@ -35,7 +35,7 @@ func (a app) serveCmd() *cobra.Command {
 		Example: "  concordat backup serve s3://backups/banking --s3-endpoint https://s3.example:9000 --listen 127.0.0.1:8100",
 		Args:    cmdutil.ExactArgs(1, "the location of the backup"),
 		RunE: func(c *cobra.Command, args []string) error {
-			store, err := target.openStore(a.Env, args[0], false)
+			store, err := target.openStore(a.App, args[0], false)
 			if err != nil {
 				return err
 			}

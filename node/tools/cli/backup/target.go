@@ -59,7 +59,7 @@ func (p *targetFlags) makeStagingDir() (string, error) {
 }
 
 // openStore opens a backup's target. To read from a directory, it must exist.
-func (p *targetFlags) openStore(env func(string) string, target string,
+func (p *targetFlags) openStore(a *cmdutil.App, target string,
 	forWriting bool) (backup.RangeStore, error) {
 	if urlWithPassword.MatchString(target) {
 		return nil, cmdutil.Usagef("the location of a backup takes no keys: write s3://BUCKET/PREFIX, and name the keys with --s3-keys")
@@ -85,14 +85,17 @@ func (p *targetFlags) openStore(env func(string) string, target string,
 		Endpoint: p.endpoint, Region: p.region, Bucket: bucket, Prefix: prefix,
 		VirtualHosted: p.virtualHosted,
 	}
-	p.chooseKeys(&o, env)
+	p.chooseKeys(&o, a.Env)
 	if o.Keys.ID == "" && o.KeysFile == "" {
 		return nil, cmdutil.Usagef("the store's keys are missing: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name a file with --s3-keys")
 	}
 	if p.ca != "" {
-		var err error
-		if o.CA, err = (credential.Reader{}).ReadAuthorities(p.ca); err != nil {
+		certs, leftOut, err := credential.Reader{}.ReadAuthorities(p.ca)
+		if err != nil {
 			return nil, fmt.Errorf("the certificates of the store's authority: %w", err)
+		}
+		if o.CA = certs; leftOut > 0 {
+			a.Warn(fmt.Sprintf("%s: %d of its certificates cannot be read, and are not trusted: copy the file again, or remove them", p.ca, leftOut))
 		}
 	}
 	return backup.Open(o)

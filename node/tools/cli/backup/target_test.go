@@ -3,11 +3,13 @@ package backup
 import (
 	"crypto/rand"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"concordat/ledger/keys"
 	"concordat/node/tools/backup"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/tests/fixture"
 )
 
@@ -18,14 +20,17 @@ func TestUnparsableCACertificatesAreSkipped(t *testing.T) {
 	odd := string(keys.CertPEM([]byte{0x30, 0}))
 	name := filepath.Join(t.TempDir(), "authorities.pem")
 	f := targetFlags{endpoint: "https://127.0.0.1:1", ca: name}
-	env := func(string) string { return "x" }
+	var said strings.Builder
+	a := &cmdutil.App{Env: func(string) string { return "x" }}
+	a.Err = &said
 	for text, want := range map[string]string{
 		odd + string(m.Cert) + odd: "", odd: "the certificates of the store's authority: ",
 	} {
 		fixture.Write(t, name, text)
-		_, err := f.openStore(env, "s3://bucket", true)
+		_, err := f.openStore(a, "s3://bucket", true)
 		fixture.FailsOrNoError(t, err, want)
 	}
+	fixture.Contains(t, said.String(), "2 of its certificates cannot be read")
 }
 
 func TestNamedKeysComeBeforeTheEnvironment(t *testing.T) {

@@ -5,7 +5,6 @@ package recovery
 import (
 	"context"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"slices"
@@ -46,10 +45,8 @@ func (a app) loadTrust(f *approveFlags, member string) (*memberTrust, error) {
 	if err != nil {
 		return nil, err
 	}
-	for b, rest := pem.Decode(trusted.ServiceCert()); b != nil; b, rest = pem.Decode(rest) {
-		if cert, err := x509.ParseCertificate(b.Bytes); err == nil {
-			t.certs = append(t.certs, cert)
-		}
+	if t.certs, err = keys.ParseCertsPEM(trusted.ServiceCert()); err != nil {
+		return nil, err
 	}
 	if f.pin != "" {
 		if t.verifyPin, err = f.policy.LoadPinVerifier(f.pin); err != nil {

@@ -96,12 +96,13 @@ class Attempt:
         connect = min(left, _CONNECT_TIMEOUT_SECONDS)
         self._timeouts = httpx.Timeout(self._seconds, connect=connect).as_dict()
         self._id = secrets.token_hex(16)  # a counter or a seeded generator would survive a fork
-        self.request = call.request()
+        self.call, self.request = call, call.request()
         self.request.headers["x-concordat-attempt"] = self._id
         self.request.stream = _Pieces(call.body, deadline)
         self.request.extensions["timeout"] = self._timeouts
         self._deadline, self._replies = deadline, replies
-        self._due = time.monotonic() + silence + len(call.body) / _MIN_BYTES_PER_SECOND
+        self._allowance = silence + len(call.body) / _MIN_BYTES_PER_SECOND
+        self._due = time.monotonic() + self._allowance
         self._body = bytearray()
         self._is_tunnelling = False
 
@@ -109,6 +110,11 @@ class Attempt:
         """Note what is sent next. To ask a proxy for a tunnel is a part of connecting."""
         self._is_tunnelling = is_tunnel
         self._timeouts["read"] = self._timeouts["connect"] if is_tunnel else self._seconds
+
+    def discard_response(self) -> None:
+        """Prepare to send the request once more."""
+        self._due = time.monotonic() + self._allowance
+        self._body.clear()
 
     def receive(self, chunk: bytes) -> None:
         self._body += chunk

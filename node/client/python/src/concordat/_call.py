@@ -2,6 +2,7 @@
 
 import os
 import re
+import ssl
 import time
 import uuid
 from dataclasses import dataclass, field
@@ -57,6 +58,7 @@ class Call:
     retry_after: int = 0  # seconds that the last attempt's answer adds to the pause
     failures: int = 0
     lasting_cause: str | None = None  # of a failure that is no outage, and may be there to stay
+    identity: ssl.SSLContext | None = None  # with the certificate of the last attempt
 
     _in_doubt: bool = False
     _delay: float = _FIRST_DELAY_SECONDS
@@ -64,6 +66,10 @@ class Call:
     _redirects: int = 0
     _last: Result | None = None
     _cause: str = "the time was over before the first attempt"
+
+    def bound_identity(self) -> ssl.SSLContext | None:
+        """A write in doubt keeps its certificate: another one's account would not know its key."""
+        return self.identity if self._in_doubt and self.writes else None
 
     def request(self) -> httpx.Request:
         """Return the request of the next attempt."""
@@ -210,4 +216,14 @@ def _describe(result: Result) -> str:
     """Quote the service's words, so that they stay text in a terminal."""
     if result.status < 300 or result.code is None:
         return f"status {result.status}"
-    return f"status {result.status}, {result.code!r:.80}: {result.message!r:.400}"
+    text = f"status {result.status}, {result.code!r:.80}: {result.message!r:.400}"
+    return "; ".join([text, *_read_causes(result)])
+
+
+def _read_causes(result: Result) -> list[str]:
+    """Return why each policy has refused the caller, which only the details of a 401 say."""
+    try:
+        details = result.json()["error"]["details"] if result.status == 401 else []
+        return [f"{detail['message']!r:.400}" for detail in details[:8]]
+    except (LookupError, TypeError):
+        return []

@@ -4,6 +4,7 @@ import codecs
 import hashlib
 import json
 import os
+import re
 from contextlib import suppress
 from pathlib import Path
 
@@ -27,12 +28,29 @@ def read_pem(source: PEM) -> bytes:
     return Path(source).read_bytes()
 
 
+def _count_certificates(pem: bytes) -> int:
+    """Count also those that have lost one boundary, or were saved as UTF-16."""
+    narrow = pem.replace(b"\0", b"")
+    return max(
+        len(re.findall(boundary + rb" (?:X509 |TRUSTED )?CERTIFICATE-----", narrow))
+        for boundary in (b"BEGIN", b"END")
+    )
+
+
+def check_chain_file(path: FilePath) -> None:
+    """Refuse a file of which OpenSSL would skip a certificate, such as an indented one."""
+    pem = read_pem(path)
+    begun = re.findall(rb"(?m)^(?:\xef\xbb\xbf)?-----BEGIN [A-Z0-9 ]*CERTIFICATE-----", pem)
+    if len(begun) < _count_certificates(pem):
+        raise ValueError("a certificate of the client is damaged or indented: copy the file again")
+
+
 def load(source: PEM) -> list[x509.Certificate]:
     """Read all certificates of a file."""
     pem = read_pem(source)
     with suppress(ValueError):
         certs = x509.load_pem_x509_certificates(pem)
-        if len(certs) == pem.count(b"-----BEGIN CERTIFICATE-----"):  # it skips one that is cut off
+        if len(certs) == _count_certificates(pem):  # it skips one that is cut off
             return certs
     raise ValueError("a certificate is damaged, or not in PEM: pass a file like ca_cert.pem")
 

@@ -34,7 +34,7 @@ def _check_names(members: list[tuple[str, object]]) -> None:
 
 @dataclass(frozen=True)
 class Certificate:
-    """A client certificate for TLS: the paths of its two PEM files."""
+    """A client certificate for TLS: the paths of its two PEM files, which may be renewed."""
 
     cert: certificates.FilePath
     key: certificates.FilePath = field(repr=False)

@@ -8,10 +8,11 @@ These bare transports have no retries, redirects or cookies, and take no proxy f
 import asyncio
 import os
 import socket
+import ssl
 import threading
 import time
 from collections import OrderedDict, defaultdict, deque
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import aclosing, closing, contextmanager, suppress
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar
@@ -27,6 +28,9 @@ _IDLE_TIMEOUT_SECONDS = 5.0
 _LIMITS = httpx.Limits(max_connections=1, keepalive_expiry=_IDLE_TIMEOUT_SECONDS)
 
 _Transport = TypeVar("_Transport", httpx.HTTPTransport, httpx.AsyncHTTPTransport)
+
+_Route = tuple[bytes, ssl.SSLContext]
+"""A node's address, and the context with the certificate that a connection has presented."""
 
 _forks = 0
 
@@ -48,24 +52,29 @@ def this_process() -> tuple[int, int]:
 @dataclass(eq=False)
 class _Connection(Generic[_Transport]):
     transport: _Transport
-    address: bytes
+    route: _Route
     stream: Any = None  # httpcore's, once it has connected
     idle_since: float = 0
 
 
 class _Pool(Generic[_Transport]):
-    def __init__(self, open_transport: Callable[[], _Transport]) -> None:
+    def __init__(self, session: Session, kind: type[_Transport]) -> None:
         self.is_closed = False
-        self._open_transport: Callable[[], _Transport] = open_transport
+        self._identities, self._proxy = session.identities, session.proxy
+        self._kind: type[_Transport] = kind
         self._lock = threading.RLock()  # the handler of a signal may call `close`
         self._busy: set[_Connection[_Transport]] = set()
-        self._idle: dict[bytes, deque[_Connection[_Transport]]] = defaultdict(deque)
+        self._idle: dict[_Route, deque[_Connection[_Transport]]] = defaultdict(deque)
 
-    def _take(self, attempt: Attempt) -> _Connection[_Transport]:
-        address = attempt.request.url.netloc
+    def _take(self, attempt: Attempt, tls: ssl.SSLContext) -> _Connection[_Transport]:
+        attempt.call.identity = tls
+        route = attempt.request.url.netloc, tls
         with self._lock:
-            idle = self._idle[address]
-            connection = idle.pop() if idle else _Connection(self._open_transport(), address)
+            if idle := self._idle.get(route):
+                connection = idle.pop()
+            else:
+                transport = self._kind(verify=tls, proxy=self._proxy, limits=_LIMITS)
+                connection = _Connection(transport, route)
             self._busy.add(connection)
         return connection
 
@@ -76,14 +85,16 @@ class _Pool(Generic[_Transport]):
             if self.is_closed or not isinstance(outcome, Result):
                 return False
             connection.idle_since = time.monotonic()
-            self._idle[connection.address].append(connection)
+            self._idle[connection.route].append(connection)
             return True
 
     def _pop_expired(self) -> _Connection[_Transport] | None:
         oldest = time.monotonic() - _IDLE_TIMEOUT_SECONDS
         with self._lock:
-            for idle in self._idle.values():
-                if idle and (self.is_closed or idle[0].idle_since < oldest):
+            for route, idle in list(self._idle.items()):
+                if not idle:
+                    self._idle.pop(route, None)
+                elif self.is_closed or idle[0].idle_since < oldest:
                     return idle.popleft()
         return None
 
@@ -102,8 +113,7 @@ class _Pool(Generic[_Transport]):
 
 class SyncPool(_Pool[httpx.HTTPTransport]):
     def __init__(self, session: Session, size: int) -> None:
-        tls, proxy = session.tls, session.proxy
-        super().__init__(lambda: httpx.HTTPTransport(verify=tls, proxy=proxy, limits=_LIMITS))
+        super().__init__(session, httpx.HTTPTransport)
         # A Semaphore keeps no order: a thread that calls in a loop would starve those that wait.
         self._free_slots = size
         self._queue: OrderedDict[threading.Event, None] = OrderedDict()
@@ -135,9 +145,21 @@ class SyncPool(_Pool[httpx.HTTPTransport]):
         self._closing.wait(seconds)
 
     def send(self, attempt: Attempt) -> Result | Failure:
+        if bound := attempt.call.bound_identity():
+            return self._send_as(bound, attempt)
+        tls = self._identities.newest()
+        outcome = self._send_as(tls, attempt)
+        if other := self._identities.choose_next(tls, attempt.request.url.path, outcome):
+            attempt.discard_response()
+            return self._identities.choose_outcome(
+                tls, outcome, self._send_as(other, attempt)
+            )
+        return outcome
+
+    def _send_as(self, tls: ssl.SSLContext, attempt: Attempt) -> Result | Failure:
         while expired := self._pop_expired():
             expired.transport.close()
-        connection = self._take(attempt)
+        connection = self._take(attempt, tls)
 
         def trace(event: str, info: dict[str, Any]) -> None:
             if event.endswith(".start_tls.complete"):
@@ -174,8 +196,7 @@ class SyncPool(_Pool[httpx.HTTPTransport]):
 
 class AsyncPool(_Pool[httpx.AsyncHTTPTransport]):
     def __init__(self, session: Session, size: int) -> None:
-        tls, proxy = session.tls, session.proxy
-        super().__init__(lambda: httpx.AsyncHTTPTransport(verify=tls, proxy=proxy, limits=_LIMITS))
+        super().__init__(session, httpx.AsyncHTTPTransport)
         self.slots = asyncio.Semaphore(size)
         self._closing = asyncio.Event()
 
@@ -184,9 +205,21 @@ class AsyncPool(_Pool[httpx.AsyncHTTPTransport]):
             await asyncio.wait_for(self._closing.wait(), seconds)
 
     async def send(self, attempt: Attempt) -> Result | Failure:
+        if bound := attempt.call.bound_identity():
+            return await self._send_as(bound, attempt)
+        tls = self._identities.newest()
+        outcome = await self._send_as(tls, attempt)
+        if other := self._identities.choose_next(tls, attempt.request.url.path, outcome):
+            attempt.discard_response()
+            return self._identities.choose_outcome(
+                tls, outcome, await self._send_as(other, attempt)
+            )
+        return outcome
+
+    async def _send_as(self, tls: ssl.SSLContext, attempt: Attempt) -> Result | Failure:
         while expired := self._pop_expired():
             await expired.transport.aclose()
-        connection = self._take(attempt)
+        connection = self._take(attempt, tls)
 
         async def trace(event: str, info: dict[str, Any]) -> None:
             if event.endswith(".connect_tcp.complete"):

@@ -13,6 +13,7 @@ from . import _certificates as certificates
 from ._attempt import Replies
 from ._call import PROOF, Call, is_https, new_key
 from ._credentials import Certificate, Credential, Signer, Token, encode_body
+from ._renewal import Identities
 
 Headers = Mapping[str, str] | None
 
@@ -50,7 +51,11 @@ class Session:
         self.answered_at = -math.inf
         self.replies = Replies()
         self.proxy = None if proxy is None else _parse_proxy(proxy)
-        self.tls = _prepare_tls(tls, ca, credential)
+        trusted = None if ca is None else certificates.read_pem(ca)  # a renewal changes no trust
+        self.identities = Identities(
+            credential if isinstance(credential, Certificate) else None,
+            lambda: _prepare_tls(tls, trusted, credential),
+        )
 
     def note_answer(self) -> None:
         self.answered_at = time.monotonic()
@@ -124,6 +129,7 @@ def _prepare_tls(
             raise ValueError("name the certificate to trust, such as ca_cert.pem")
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # without the system's authorities
         if isinstance(credential, Certificate):
+            certificates.check_chain_file(credential.cert)
             tls.load_cert_chain(credential.cert, credential.key)
     elif tls.verify_mode != ssl.CERT_REQUIRED or not tls.check_hostname:
         raise ValueError("the ssl_context must verify certificates and host names")
