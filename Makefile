@@ -358,7 +358,7 @@ verify-engine: need-go ## the machine code of PROGRAM=FILE (default bin/concorda
 node-size: build ## concordat-node keeps within its limit of machine code
 	@$(GOTEST) ./tests/lint -count=1 -v -run TestTheBuiltNodeStaysSmall -node "$(abspath $(dir $(BIN)))/concordat-node"
 
-vuln: need-go ## known vulnerabilities in what the binary links
+vuln: need-go ## known vulnerabilities in what the binary links, and a report for the Go of EGo's release
 	@bash tests/run/vuln $(GOVULNCHECK_VERSION)
 
 interop: build ## the public Python package ccf, and a verifier written from docs/spec alone, judge ledgers and receipts written here

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"path"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -39,8 +40,8 @@ type Limits struct {
 	Streams    uint32
 	WindowSize uint32
 	FrameSize  uint32
-	// BodyByPath replaces Body for a POST to one of these paths, if it is larger. One * in a path
-	// stands for any text.
+	// BodyByPath replaces Body for a POST to one of these paths, if it is larger. The keys are
+	// patterns of path.Match.
 	BodyByPath map[string]Limit
 }
 
@@ -49,12 +50,9 @@ func (l *Limits) bodyLimit(req *Request) Limit {
 	if req.Method != "POST" {
 		return l.Body
 	}
-	path, _, _ := strings.Cut(req.Target, "?")
+	target, _, _ := strings.Cut(req.Target, "?")
 	for pattern, larger := range l.BodyByPath {
-		prefix, suffix, hasWildcard := strings.Cut(pattern, "*")
-		matches := path == pattern ||
-			hasWildcard && strings.HasPrefix(path, prefix) && strings.HasSuffix(path, suffix)
-		if matches && larger.Bytes > l.Body.Bytes {
+		if matches, _ := path.Match(pattern, target); matches && larger.Bytes > l.Body.Bytes {
 			return larger
 		}
 	}

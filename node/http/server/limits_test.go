@@ -240,9 +240,11 @@ func TestNothingRunsAfterTheEnd(t *testing.T) {
 }
 
 func TestOnlyTheNamedPathsTakeLargerBodies(t *testing.T) {
-	limits := Limits{Body: Limit{10, "10B"}, BodyByPath: map[string]Limit{"/large": {20, "20B"}}}
+	limits := Limits{Body: Limit{10, "10B"}, BodyByPath: map[string]Limit{
+		"/large": {20, "20B"}, "/a/*:b": {30, "30B"},
+	}}
 	for line, want := range map[string]int{
-		"POST /large": 20, "POST /large?a=b": 20,
+		"POST /large": 20, "POST /large?a=b": 20, "POST /a/x:b": 30, "POST /a/../x:b": 10,
 		"PUT /large": 10, "POST /large/": 10, "POST /large/../app": 10, "POST /app?/large": 10,
 	} {
 		method, target, _ := strings.Cut(line, " ")

@@ -37,7 +37,7 @@ type Place struct {
 // scratch.
 func (f *PlaceFlags) Open(ctx context.Context, a *cmdutil.App,
 	name, scratch string) (*Place, error) {
-	store, err := f.target.openStore(a.App, name, false)
+	store, err := f.target.openStore(a, name, false)
 	if err != nil {
 		return nil, err
 	}

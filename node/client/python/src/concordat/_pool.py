@@ -151,9 +151,7 @@ class SyncPool(_Pool[httpx.HTTPTransport]):
         outcome = self._send_as(tls, attempt)
         if other := self._identities.choose_next(tls, attempt.request.url.path, outcome):
             attempt.discard_response()
-            return self._identities.choose_outcome(
-                tls, outcome, self._send_as(other, attempt)
-            )
+            return self._identities.choose_outcome(tls, outcome, self._send_as(other, attempt))
         return outcome
 
     def _send_as(self, tls: ssl.SSLContext, attempt: Attempt) -> Result | Failure:
