@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"concordat/governance/features"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )
@@ -24,4 +25,18 @@ func TestMembersVoteForAnOrganisationsAuthority(t *testing.T) {
 	both := w.previewNow(leave, remove)
 	fixture.Equal(t, slices.Contains(warningCodes(both), "CallersStay"), false)
 	w.acceptActions(remove, set("south"))
+}
+
+func TestANewNameGetsANamingThatAllSeatsHave(t *testing.T) {
+	w := openThree(t, 2)
+	set := func(name string) string {
+		return actionJSON("set_organisation_authority",
+			object{"name": name, "certs": string(pki.CA(t, name, nil).PEM)})
+	}
+	warns := func(name string) bool {
+		return slices.Contains(warningCodes(w.previewNow(set(name))), "SharedAccounts")
+	}
+	fixture.Equal(t, warns("north"), false)
+	w.engine.Node.Releases = &features.Releases{} // the first node has declared no features
+	fixture.Equal(t, warns("north"), true)
 }

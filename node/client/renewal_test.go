@@ -29,8 +29,9 @@ type renewal struct {
 
 func startRenewal(t *testing.T) *renewal {
 	dir := t.TempDir()
-	r := &renewal{t: t, certFile: dir + "/cert", keyFile: dir + "/key", callers: make(chan string, 99)}
-	node := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+	r := &renewal{t: t, certFile: dir + "/cert", keyFile: dir + "/key"}
+	r.callers = make(chan string, 99)
+	serve := func(w http.ResponseWriter, q *http.Request) {
 		name := q.TLS.PeerCertificates[0].Subject.CommonName
 		fixture.Equal(t, string(fixture.Must(io.ReadAll(q.Body))(t)), "body")
 		status := r.respond(name)
@@ -43,7 +44,8 @@ func startRenewal(t *testing.T) *renewal {
 		}
 		w.WriteHeader(status)
 		fmt.Fprintf(w, `{"error":{"code":"C","message":"of %s"}}`, name)
-	}))
+	}
+	node := httptest.NewUnstartedServer(http.HandlerFunc(serve))
 	node.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert}
 	node.StartTLS()
 	t.Cleanup(node.Close)
@@ -121,6 +123,7 @@ func TestNoCertificateOfAFileIsSkipped(t *testing.T) {
 		text := append(id.PEM[:len(id.PEM):len(id.PEM)], damaged...)
 		_, err := client.New(client.Options{URL: "https://127.0.0.1:1", ServiceCert: text})
 		fixture.Fails(t, err, keys.ErrPEM)
-		fixture.Fails(t, fixture.Err(client.Identity(text, fixture.Must(id.Key.PEM())(t))), keys.ErrPEM)
+		_, err = client.Identity(text, fixture.Must(id.Key.PEM())(t))
+		fixture.Fails(t, err, keys.ErrPEM)
 	}
 }

@@ -71,9 +71,10 @@ func TestAVaultSignsAHandshake(t *testing.T) {
 			return key.SignRaw(rand.Reader, digest)
 		}))(t)
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
-		s := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		serve := func(_ http.ResponseWriter, r *http.Request) {
 			fixture.Equal(t, len(r.TLS.PeerCertificates), 2, "the issuer is sent too")
-		}))
+		}
+		s := httptest.NewUnstartedServer(http.HandlerFunc(serve))
 		s.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert, MaxVersion: version}
 		s.StartTLS()
 		defer s.Close()

@@ -69,7 +69,7 @@ func decodePEM(text []byte) (blocks []*pem.Block) {
 // certLabel matches the labels of blocks that hold certificates.
 var certLabel = regexp.MustCompile(`CERTIFICATE$|^PKCS|^CMS$`)
 
-// joinsDERCert reports whether a certificate in DER begins a file that has more, or follows its PEM.
+// joinsDERCert reports whether a certificate in DER begins a longer file, or follows PEM.
 func joinsDERCert(b []byte) bool {
 	split := func(der []byte) (isCert, hasMore bool) {
 		var first asn1.RawValue

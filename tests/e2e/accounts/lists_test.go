@@ -56,7 +56,9 @@ func testAlternativeNames(s *service.Service, _, south bank) {
 func testAHoldIsReleased(s *service.Service, _, south bank) {
 	const certificateHold = 6
 	node, id := s.Backups()[0].URL, pki.Client(s, "pay", south.issuer)
-	hold := x509.RevocationListEntry{SerialNumber: id.Cert.SerialNumber, ReasonCode: certificateHold}
+	hold := x509.RevocationListEntry{
+		SerialNumber: id.Cert.SerialNumber, ReasonCode: certificateHold,
+	}
 	pay, first := south.connect(id), south.signList(hold)
 	sendList(s, node, "south", first).Must(200).IsJSON(`{"revoked":1}`)
 	pay.post(node+"/js/org/pay", "[]").Must(401).Contains("on hold")
@@ -79,7 +81,8 @@ func TestAFullListFits(t *testing.T) {
 	for i := range 100_000 - 1 {
 		digest := sha256.Sum256(fmt.Append(nil, i))
 		entries = append(entries, x509.RevocationListEntry{
-			SerialNumber: new(big.Int).SetBytes(digest[:20]), ReasonCode: 1, ExtraExtensions: invalidSince,
+			SerialNumber: new(big.Int).SetBytes(digest[:20]), ReasonCode: 1,
+			ExtraExtensions: invalidSince,
 		})
 	}
 	sendList(s, node, "north", north.signList(entries...)).Must(200).IsJSON(`{"revoked":100000}`)
@@ -96,7 +99,8 @@ func TestWhatAReleasedNodeVotedInStays(t *testing.T) {
 	old, north := s.Leader(), newBank(s, "north")
 	account, lost := north.newWorkload("pay").fetchAccount(old.URL), pki.Client(s, "a", north.issuer)
 	earlier := north.signList(x509.RevocationListEntry{SerialNumber: big.NewInt(1)})
-	expired := north.issuer.SignListWith(s, func(l *x509.RevocationList) { l.NextUpdate = time.Unix(1, 0) },
+	expire := func(l *x509.RevocationList) { l.NextUpdate = time.Unix(1, 0) }
+	expired := north.issuer.SignListWith(s, expire,
 		x509.RevocationListEntry{SerialNumber: lost.Cert.SerialNumber})
 	sendList(s, old.URL, "north", append(expired, north.issuer.PEM...)).Must(200)
 

@@ -191,7 +191,9 @@ func testARootsExpiryWarns(s *service.Service, _, _ bank) {
 
 func testRevocation(s *service.Service, north, south bank) {
 	backup := s.Backups()[0]
-	revoke := func(name string, list []byte) *service.Reply { return sendList(s, backup.URL, name, list) }
+	revoke := func(name string, list []byte) *service.Reply {
+		return sendList(s, backup.URL, name, list)
+	}
 	for _, url := range []string{backup.URL, "https://" + service.Addresses(s, backup.Dir)["two"]} {
 		id := pki.Client(s, "pay", south.issuer)
 		stolen := south.connect(id)

@@ -46,7 +46,14 @@ export function connect(
   credential: Credential = {},
   options: ConnectOptions = {},
 ): Client {
-  checkOptions("the credential", credential, ["cert", "key", "certFile", "keyFile", "token", "signer"]);
+  checkOptions("the credential", credential, [
+    "cert",
+    "key",
+    "certFile",
+    "keyFile",
+    "token",
+    "signer",
+  ]);
   checkOptions("connect", options, ["timeout", "maxConnections", "proxy", "secureContext"]);
   const { token, signer } = credential;
   const { timeout, maxConnections } = options;

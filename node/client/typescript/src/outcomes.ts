@@ -15,7 +15,9 @@ export abstract class CallError extends Error {
   readonly idempotencyKey?: string;
 
   constructor(summary: string, { result, idempotencyKey, cause }: CallDetails) {
-    const answer = result && [result.status, JSON.stringify(result.error), ...readCauses(result)].join(" ").trim();
+    const answer =
+      result &&
+      [result.status, JSON.stringify(result.error), ...readCauses(result)].join(" ").trim();
     const reason = cause instanceof Error ? cause.message : answer;
     super(reason ? `${summary}: ${reason}` : summary, { cause });
     this.result = result;

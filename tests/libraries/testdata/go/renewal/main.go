@@ -12,7 +12,8 @@ import (
 )
 
 func main() {
-	bank, err := client.Connect(os.Args[1:2], os.Args[2], client.Certificate(os.Args[3], os.Args[4]))
+	caller := client.Certificate(os.Args[3], os.Args[4])
+	bank, err := client.Connect(os.Args[1:2], os.Args[2], caller)
 	if err != nil {
 		log.Fatal(err)
 	}
