@@ -72,7 +72,7 @@ func testAHoldIsReleased(s *service.Service, _, south bank) {
 func TestAFullListFits(t *testing.T) {
 	s := service.Start(t, service.Options{
 		Nodes: 2, App: service.WriteApp(t, orgMetadata, orgModule), Bare: true,
-		ElectionTimeout: 30 * time.Second,
+		ElectionTimeout: 30 * time.Second, // an election would lose the answer
 	})
 	north, node := newBank(s, "north"), s.Backups()[0].URL
 	stolen := pki.Client(s, "pay", north.issuer)
@@ -87,6 +87,9 @@ func TestAFullListFits(t *testing.T) {
 	}
 	sendList(s, node, "north", north.signList(entries...)).Must(200).IsJSON(`{"revoked":100000}`)
 	north.connect(stolen).post(node+"/js/org/pay", "[]").Must(401).Contains("is revoked")
+	for _, n := range s.Nodes() {
+		s.Kill(n) // a primary that stops would wait for a whole election timeout
+	}
 }
 
 // A node of 0.5.0 founds the service, and a new one takes over.
@@ -110,7 +113,11 @@ func TestWhatAReleasedNodeVotedInStays(t *testing.T) {
 	next := s.AddPending()
 	s.Pass(sandbox.ReplacementActions(next.ID, old.ID, time.Now())...)
 	fixture.Check(t, s.WaitPartOfNetwork(t.Context(), next))
-	service.Wait(t, "the new primary", func() bool { return s.Leader() == next })
+	service.Wait(t, "the old node's retirement", func() bool {
+		var removable struct{ Nodes []struct{} }
+		s.Get(next, "/node/network/removable_nodes", &removable)
+		return len(removable.Nodes) == 1
+	})
 	s.Kill(old)
 
 	pass(s, "set_organisation_authority", service.Args{"name": "north", "certs": string(north.root.PEM)})

@@ -95,7 +95,8 @@ func TestAServiceMovesToAnotherPlatform(t *testing.T) {
 func (w *testService) awaitRemovable(t *testing.T, id string) {
 	service.Wait(t, "a removable node", func() bool {
 		var removable json.RawMessage
-		w.Get(w.Leader(), "/node/network/removable_nodes", &removable)
+		nodes := w.Nodes() // the last is the new one
+		w.Get(nodes[len(nodes)-1], "/node/network/removable_nodes", &removable)
 		return strings.Contains(string(removable), id)
 	})
 }
