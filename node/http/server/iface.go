@@ -1,6 +1,7 @@
 package server
 
 import (
+	"path"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -39,15 +40,21 @@ type Limits struct {
 	Streams    uint32
 	WindowSize uint32
 	FrameSize  uint32
-	// BodyByPath replaces Body for a POST to one of these paths, if it is larger.
+	// BodyByPath replaces Body for a POST to one of these paths, if it is larger. The keys are
+	// patterns of path.Match.
 	BodyByPath map[string]Limit
 }
 
 // bodyLimit returns the limit for the body of a request.
 func (l *Limits) bodyLimit(req *Request) Limit {
-	path, _, _ := strings.Cut(req.Target, "?")
-	if larger := l.BodyByPath[path]; req.Method == "POST" && larger.Bytes > l.Body.Bytes {
-		return larger
+	if req.Method != "POST" {
+		return l.Body
+	}
+	target, _, _ := strings.Cut(req.Target, "?")
+	for pattern, larger := range l.BodyByPath {
+		if matches, _ := path.Match(pattern, target); matches && larger.Bytes > l.Body.Bytes {
+			return larger
+		}
 	}
 	return l.Body
 }
