@@ -22,7 +22,7 @@ var GenesisID = ledger.TxID{View: 2, Seqno: 1}
 type FoundingMember struct {
 	Name          string // its source, for messages
 	CertPEM       string
-	EncryptionKey string // RSA public key as PEM, or ""
+	EncryptionKey string // RSA or hybrid public key as PEM, or ""
 	Data          jsondoc.Opaque
 	Role          tables.RecoveryRole // "" if not stated
 }
@@ -85,6 +85,9 @@ func (g *Genesis) Check() error {
 	if err := g.checkOperators(); err != nil {
 		return err
 	}
+	if g.Config.VerifiableShares && g.isPostQuantum() {
+		return fmt.Errorf("all recovery keys are hybrid, and %w", errCommitments)
+	}
 	_, err := g.effectiveConfig()
 	return err
 }
@@ -108,6 +111,11 @@ func (g *Genesis) Write(tx *kv.Tx) error {
 	}
 	if err := tables.Config.Put(tx, config); err != nil {
 		return err
+	}
+	if g.isPostQuantum() {
+		if err := tables.PostQuantum.Put(tx, tables.PostQuantumRule{}); err != nil {
+			return err
+		}
 	}
 	if err := g.writeNode(tx); err != nil {
 		return err
@@ -165,8 +173,8 @@ func (m *FoundingMember) checkRole() error {
 		}
 		return nil
 	}
-	if _, err := keys.ParseEncryptionPublicPEM([]byte(m.EncryptionKey)); err != nil {
-		return fmt.Errorf("member %s: encryption public key: %w: ask the member for the PEM public key of an RSA pair (`concordat keygen --enc-key` makes one)", m.Name, err)
+	if _, err := keys.ParseRecipientPEM([]byte(m.EncryptionKey)); err != nil {
+		return fmt.Errorf("member %s: encryption public key: %w: ask the member for the PEM public key of an RSA or hybrid pair (`concordat keygen --enc-key` makes one)", m.Name, err)
 	}
 	switch m.Role {
 	case "", tables.Participant, tables.Owner:

@@ -150,7 +150,7 @@ func (r *Rekeys) decryptSecret(at ledger.Seqno, row []byte) *secret.Secret {
 		if part.Version != nil && *part.Version != at+1 {
 			continue // a recovery hands out earlier secrets too
 		}
-		plain, err := r.Key.Decrypt(part.EncryptedSecret)
+		plain, err := r.Key.Open(keys.SecretFor(r.NodeID), part.EncryptedSecret)
 		if err != nil {
 			continue
 		}

@@ -122,6 +122,9 @@ func (e *Engine) executeAccepted(ctx context.Context, tx *kv.Tx, p *Proposal, te
 		err = e.checkAppliedWrites(tx, text)
 	}
 	if err == nil {
+		err = checkPostQuantumRekey(tx)
+	}
+	if err == nil {
 		err = e.Node.updateAuthority(tx)
 	}
 	if err == nil && e.Accepted != nil {
@@ -256,6 +259,9 @@ func (e *Engine) checkAppliedWrites(tx *kv.Tx, text string) error {
 	}
 	if err == nil {
 		err = checkErasureChange(tx)
+	}
+	if err == nil {
+		err = checkPostQuantumChange(tx)
 	}
 	if err == nil {
 		err = e.checkBuiltinApp(tx)

@@ -9,7 +9,6 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
-	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 )
@@ -46,8 +45,10 @@ func CheckRekey(tx *kv.Tx) error {
 	if service.Status != tables.ServiceOpen {
 		return actionError("Could not rekey ledger")
 	}
-	_, _, err = shareHolders(tx)
-	return err
+	if _, _, err = shareHolders(tx); err != nil {
+		return err
+	}
+	return checkHybridNodes(tx, secretRecipients)
 }
 
 // rotateSecret makes a new ledger secret, valid after this entry. Every trusted node gets it, it
@@ -87,7 +88,7 @@ func (n *Node) broadcastSecret(tx *kv.Tx, s *secret.Secret) error {
 	}
 	row := map[string][]tables.NodeSecret{}
 	for id, pem := range pems {
-		sealed, err := keys.EncryptTo(n.Rand, []byte(pem), s.Bytes())
+		sealed, err := SealForNode(tx, n.Rand, id, pem, s.Bytes())
 		if err != nil {
 			return fmt.Errorf("encryption key of node %s: %w", id, err)
 		}

@@ -80,7 +80,7 @@ func shareHolders(tx *kv.Tx) (config tables.ServiceConfig, h shareHolderSet, err
 	if err := h.checkThreshold(config.RecoveryThreshold); err != nil {
 		return config, h, thresholdError{err}
 	}
-	return config, h, nil
+	return config, h, checkHybridShares(tx)
 }
 
 // IssueShares splits a new wrapping key among the recovery members, and wraps the ledger secret
@@ -133,11 +133,13 @@ func (n *Node) splitWrappingKey(tx *kv.Tx, config *tables.ServiceConfig,
 
 func (n *Node) encryptShare(tx *kv.Tx, into map[string][]byte, id string, plain []byte) error {
 	pem, _ := tables.MemberKeys.PEM(tx, id)
-	sealed, err := keys.EncryptTo(n.Rand, []byte(pem), plain)
+	key, err := keys.ParseRecipientPEM([]byte(pem))
+	if err == nil {
+		into[id], err = key.Seal(n.Rand, keys.ShareFor(id), plain)
+	}
 	if err != nil {
 		return fmt.Errorf("encryption key of member %s: %w", id, err)
 	}
-	into[id] = sealed
 	return nil
 }
 
@@ -243,7 +245,11 @@ func (e *Engine) SubmitShare(tx *kv.Tx, req *auth.Request, pathID string) (*Subm
 		return nil, newRefusal(AuthorizationFailed, "Member %s was dealt no recovery share.",
 			formatMemberID(req.MemberID))
 	}
-	plain, err := parseShare(req.Payload)
+	var body submittedShare
+	if err := jsondoc.Unmarshal(req.Payload, &body); err != nil {
+		return nil, newRefusal(InvalidInput, "%v", err)
+	}
+	plain, err := e.Node.openSubmission(tx, req.MemberID, body)
 	if err != nil {
 		return nil, err
 	}
@@ -338,14 +344,10 @@ func (e *Engine) startRecovery(tx *kv.Tx, submitted [][]byte, threshold int) err
 	return &Error{Code: Internal, Message: failed, KeepWrites: true}
 }
 
-func parseShare(payload []byte) ([]byte, error) {
-	var body struct {
-		Share []byte `json:"share"`
-	}
-	if err := jsondoc.Unmarshal(payload, &body); err != nil {
-		return nil, newRefusal(InvalidInput, "%v", err)
-	}
-	return body.Share, nil
+// submittedShare is the payload of a submission. It has the share, or that sealed for each node.
+type submittedShare struct {
+	Share  []byte            `json:"share,omitempty"`
+	Sealed map[string][]byte `json:"sealedShares,omitempty"`
 }
 
 // CheckPathMember checks that the member named by a path is the signer.

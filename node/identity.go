@@ -75,7 +75,7 @@ func (id *nodeIdentity) makeNode(random io.Reader, now time.Time, o identityOpti
 	if id.node, err = keys.Generate(o.curve, random); err != nil {
 		return err
 	}
-	if id.encryption, err = keys.GenerateEncryptionKey(random); err != nil {
+	if id.encryption, err = keys.GenerateNodeKey(random); err != nil {
 		return err
 	}
 	if id.csr, err = keys.NodeCSR(random, id.node, o.nodeSubject, o.sans); err != nil {

@@ -2,7 +2,9 @@ package node
 
 import (
 	"crypto/x509"
+	"sync"
 
+	"concordat/governance"
 	"concordat/governance/certs"
 	"concordat/governance/recovery"
 	"concordat/ledger"
@@ -65,9 +67,31 @@ func (n *Node) wireEndpoints() (err error) {
 		OnFull: func() {
 			n.conditions.Refused(conditions.Route{}, frontend.CodeSessionCapExhausted)
 		},
+		ForcesHybrid: n.newHybridOverride(),
 	})
 	n.wireConditions()
 	return nil
+}
+
+// newHybridOverride returns the function by which the rule set_post_quantum overrides a host that
+// has switched hybrid key exchange off. A node without a ledger has no private data to serve.
+func (n *Node) newHybridOverride() func() bool {
+	warn := sync.OnceFunc(func() {
+		n.opts.Log.Warn("hybrid_key_exchange is false, which has no effect under the members' rule set_post_quantum: remove that key")
+	})
+	return func() bool {
+		r := n.currentReplica()
+		if r == nil {
+			return false
+		}
+		tx := r.Begin()
+		defer tx.Release()
+		if !governance.IsPostQuantum(tx) {
+			return false
+		}
+		warn()
+		return true
+	}
 }
 
 func (n *Node) newHistoryReader() history.Reader {

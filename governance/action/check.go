@@ -116,7 +116,7 @@ func (f *Field) expectedForm() string {
 	case Certificate, Identity:
 		return "a certificate"
 	case Key:
-		return "a public RSA key"
+		return "a public RSA key, or a hybrid one"
 	case Application:
 		return "an application: modules, and metadata with endpoints"
 	case KeySet:
@@ -156,7 +156,7 @@ func (f *Field) checkText(s string) string {
 		}
 		return ""
 	case Key:
-		if _, err := keys.ParseEncryptionPublicPEM([]byte(s)); err != nil {
+		if _, err := keys.ParseRecipientPEM([]byte(s)); err != nil {
 			return err.Error()
 		}
 		return ""

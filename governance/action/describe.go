@@ -261,7 +261,7 @@ func describeSetMember(v Args) string {
 		". It votes once it has acknowledged the state."
 	if text, ok := v["encryption_pub_key"].(string); ok {
 		s += " with a recovery share"
-		if _, err := keys.ParseEncryptionPublicPEM([]byte(text)); err != nil {
+		if _, err := keys.ParseRecipientPEM([]byte(text)); err != nil {
 			then = ". It never votes, and gets no share: " + err.Error() + "."
 		}
 	}

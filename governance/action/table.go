@@ -402,7 +402,7 @@ var actionTable = []Action{
 		titleTemplate: "No recovery by the followers' approval",
 		template:      "Lets the members' followers open no more recovered services.",
 	},
-	setDisclosure, removeDisclosure, setErasure, acceptKeyringLoss,
+	setDisclosure, removeDisclosure, setErasure, acceptKeyringLoss, setPostQuantum,
 	setClosedService, removeClosedService, setReader, removeReader,
 	{
 		Name: "set_follower_keys", Topic: Secrets,

@@ -62,6 +62,8 @@ var (
 	erasure string
 	//go:embed js/readers.js
 	readers string
+	//go:embed js/postquantum.js
+	postQuantum string
 	//go:embed js/roles.js
 	roles string
 )
@@ -84,6 +86,7 @@ func Files() []File {
 		{"former.js", former},
 		{"disclosures.js", disclosures},
 		{"erasure.js", erasure},
+		{"postquantum.js", postQuantum},
 		{"readers.js", readers},
 	}
 }
@@ -121,6 +124,7 @@ var addOns = []addOn{
 	{former, []string{"allow_revoked_keys", "record_former_member"}},
 	{disclosures, []string{"set_disclosure", "remove_disclosure"}},
 	{erasure, []string{"set_erasure", "accept_keyring_loss"}},
+	{postQuantum, []string{"set_post_quantum"}},
 	{readers, []string{"set_closed_service", "remove_closed_service", "set_reader", "remove_reader"}},
 }
 

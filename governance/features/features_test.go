@@ -40,6 +40,7 @@ func TestUseFollowsFromTheTables(t *testing.T) {
 		{tables.EndpointsTable, `{"confidential":null}`, "confidential"},
 		{tables.BuiltinAppTable, `{"name":"ledger","settings":{"confidential":true}}`, "builtin_app confidential"},
 		{tables.ClosedServiceTable, `{}`, "closed_service"},
+		{tables.PostQuantumTable, `{}`, "post_quantum"},
 		{tables.UsersAccounts, `id`, "renew_user"},
 	} {
 		tx := begin(t)

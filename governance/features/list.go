@@ -9,6 +9,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger/base/jsondoc"
+	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 )
 
@@ -71,6 +72,8 @@ var all = []Feature{
 	{"confidential", "0.6.0", func(tx *kv.Tx) bool { return tables.ReadPadding(tx).IsSet() }},
 	{"concordat.paddedJson", "0.6.0", rowContains(tables.ModulesTable, "concordat.paddedJson")},
 	{"closed_service", "0.6.0", hasRows(tables.ClosedServiceTable)},
+	{"hybrid_keys", "0.6.0", anyRow(tables.MembersEncryption, keys.IsHybridPEM)},
+	{"post_quantum", "0.6.0", hasRows(tables.PostQuantumTable)},
 }
 
 // Used returns the names of the features that a state uses.

@@ -20,6 +20,7 @@ var voteOnlyTables = []string{
 	tables.NodesReplacement, tables.RecoveryApproval, tables.AuthorityRequestTable,
 	tables.BuiltinAppTable, tables.AuthorityOverlapTable, tables.FollowerKeyRuleTable,
 	tables.DisclosuresTable, tables.ClosedServiceTable, tables.ReadersTable,
+	tables.PostQuantumTable,
 }
 
 // voteOrRecoveryTables are the tables that the entry that recovers a service may write too.

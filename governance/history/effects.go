@@ -71,6 +71,7 @@ var effectDescribers = []struct {
 	{tables.AuthorityOverlapTable, singleRowDescriber("overlap of certificate authorities")},
 	{tables.FollowerKeyRuleTable, singleRowDescriber("rule for the keys of followers")},
 	{tables.ClosedServiceTable, singleRowDescriber("rule that closes the service to strangers")},
+	{tables.PostQuantumTable, singleRowDescriber("rule that seals secrets for hybrid keys only")},
 	{tables.ReadersTable, namedRowDescriber("reader", false)},
 	{tables.AuthorityRequestTable, singleRowDescriber("request for a certificate authority")},
 	{tables.BuiltinAppTable, (*entryCheck).describeBuiltinApp},

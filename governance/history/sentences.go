@@ -209,6 +209,9 @@ func (x *entryCheck) describeRecoveryChanges() (list []string) {
 	if now.UnattendedRecovery && !before.UnattendedRecovery {
 		list = append(list, "recovery without members was allowed")
 	}
+	if len(x.changedRows(tables.PostQuantumTable)) > 0 {
+		list = append(list, "secrets are sealed for hybrid keys only from here on")
+	}
 	return append(list, describeErasureChange(before.Erasure, now.Erasure)...)
 }
 

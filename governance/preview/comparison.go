@@ -171,6 +171,7 @@ func (c *stateComparison) runChecks() []Warning {
 	c.checkClosed()
 	c.checkJobs()
 	c.checkErasure()
+	c.checkPostQuantum()
 	c.checkBuiltinApp()
 	c.checkModels()
 	c.checkExceptions()

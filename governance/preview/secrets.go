@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"concordat/governance/action"
+	"concordat/governance/organisation"
 	"concordat/governance/snpfloor"
 	"concordat/governance/tables"
 	"concordat/ledger/keys"
@@ -29,19 +30,19 @@ func groupKeyHolders(ids []string,
 	all := map[string]keyHolder{}
 	for _, id := range ids {
 		pem, _ := read(tables.MembersEncryption, id)
-		key, err := keys.ParseEncryptionPublicPEM(pem)
+		key, err := keys.ParseRecipientPEM(pem)
 		info := decodeOrZero[tables.MemberInfo](read(tables.MembersInfo, id))
 		role := info.EffectiveRole(true)
 		if err != nil || info.Status == "" || role == tables.NonParticipant {
 			continue
 		}
-		modulus := string(key.N.Bytes()) // the same in every encoding of the key
-		h := all[modulus]
+		digest := organisation.KeyDigests(string(keys.PublicPEM(key.SPKI())))[0] // in any encoding
+		h := all[digest]
 		h.members, h.owner = append(h.members, id), h.owner || role == tables.Owner
 		if role == tables.Participant {
 			h.participants++
 		}
-		all[modulus] = h
+		all[digest] = h
 	}
 	return all
 }

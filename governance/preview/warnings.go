@@ -166,7 +166,7 @@ func (r *dryRun) checkEncryptionKeys(after *stateSummary) {
 		if !ok || pem == string(before) {
 			continue
 		}
-		if _, err := keys.ParseEncryptionPublicPEM([]byte(pem)); err != nil {
+		if _, err := keys.ParseRecipientPEM([]byte(pem)); err != nil {
 			r.warn(EncryptionKeyUnusable,
 				"Member %s would get an encryption key for which no recovery share can be sealed, and could not become active: %v.", r.formatMember(id), err)
 		}

@@ -169,7 +169,7 @@ func DistributeSecrets(tx *kv.Tx, links []secret.Link, rand io.Reader) error {
 	var failed error
 	err := tables.Nodes.Each(tx, func(id string, n tables.NodeInfo) bool {
 		if n.Status == tables.NodeTrusted {
-			row[id], failed = sealSecrets(links, n.EncryptionPubKey, rand)
+			row[id], failed = sealSecrets(tx, links, id, n.EncryptionPubKey, rand)
 		}
 		if failed != nil {
 			failed = fmt.Errorf("encryption key of node %s: %w", id, failed)
@@ -186,10 +186,11 @@ func DistributeSecrets(tx *kv.Tx, links []secret.Link, rand io.Reader) error {
 	return tables.EncryptedSecrets.Put(tx, row)
 }
 
-func sealSecrets(links []secret.Link, pem string, rand io.Reader) ([]tables.NodeSecret, error) {
+func sealSecrets(tx *kv.Tx, links []secret.Link, id, pem string,
+	rand io.Reader) ([]tables.NodeSecret, error) {
 	var part []tables.NodeSecret
 	for _, l := range slices.SortedFunc(slices.Values(links), byStart) {
-		sealed, err := keys.EncryptTo(rand, []byte(pem), l.Secret.Bytes())
+		sealed, err := governance.SealForNode(tx, rand, id, pem, l.Secret.Bytes())
 		if err != nil {
 			return nil, err
 		}
@@ -224,7 +225,7 @@ func OpenNodeSecrets(row []byte, nodeID string, key *keys.EncryptionKey) ([]secr
 		if p.Version == nil {
 			continue
 		}
-		plain, err := key.Decrypt(p.EncryptedSecret)
+		plain, err := key.Open(keys.SecretFor(nodeID), p.EncryptedSecret)
 		if err != nil {
 			return nil, fmt.Errorf("the ledger secret from %d is not sealed for this node: %w",
 				*p.Version, err)

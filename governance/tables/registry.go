@@ -68,6 +68,7 @@ var All = []Table{
 	jsonCell[ApprovalRule](RecoveryApproval, Script),
 	jsonCell[FollowerKeyRule](FollowerKeyRuleTable, Script),
 	jsonCell[ClosedServiceRule](ClosedServiceTable, Script),
+	jsonCell[PostQuantumRule](PostQuantumTable, Script),
 	jsonTable[Reader](ReadersTable, Script),
 	jsonTable[VacantSeat](VacantSeatsTable, Script),
 	rawTable(ReservedSeatsTable),

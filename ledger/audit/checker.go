@@ -360,5 +360,8 @@ func (c *checker) finishReport() {
 	}
 	c.reportFinalService()
 	r.SecretStarts = c.secrets.cloneStarts()
+	if from := c.secrets.protection.From; from <= r.LastSigned.Seqno {
+		r.PostQuantumFrom = from
+	}
 	r.Point = c.resumePoint()
 }

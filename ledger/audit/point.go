@@ -68,10 +68,11 @@ type pointNode struct {
 }
 
 type pointSecrets struct {
-	Known     []ledger.Seqno   `json:"known"`
-	Rows      []pointSecretRow `json:"rows"`
-	Threshold int              `json:"threshold"`
-	Shares    *pointShares     `json:"shares,omitempty"` // not in points of the first release
+	Known      []ledger.Seqno   `json:"known"`
+	Rows       []pointSecretRow `json:"rows"`
+	Threshold  int              `json:"threshold"`
+	Shares     *pointShares     `json:"shares,omitempty"` // not in points of the first release
+	Protection protection       `json:"post_quantum,omitzero"`
 }
 
 type pointSecretRow struct {
@@ -90,7 +91,7 @@ type pointShares struct {
 }
 
 func (s *secretState) toPoint() pointSecrets {
-	p := pointSecrets{Known: s.cloneStarts(), Threshold: s.threshold}
+	p := pointSecrets{Known: s.cloneStarts(), Threshold: s.threshold, Protection: s.protection}
 	for _, row := range s.rows {
 		r := pointSecretRow{Seqno: row.seqno, Start: row.start, Sealed: row.sealed}
 		if row.sealed != nil {
@@ -105,7 +106,7 @@ func (s *secretState) toPoint() pointSecrets {
 }
 
 func (p *pointSecrets) toState() secretState {
-	s := secretState{starts: slices.Clone(p.Known), threshold: p.Threshold}
+	s := secretState{starts: slices.Clone(p.Known), threshold: p.Threshold, protection: p.Protection}
 	for _, row := range p.Rows {
 		at := historicalLink{seqno: row.Seqno, start: row.Start, sealed: row.Sealed}
 		at.Previous = &olderSecret{Version: row.Older}

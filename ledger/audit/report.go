@@ -156,6 +156,10 @@ type Report struct {
 	Evidence       uint64         // commit evidences checked
 	PrivateEntries uint64         // entries with a private domain, among those opened
 
+	// PostQuantumFrom is the first seqno from which this ledger has no secret under RSA or a curve
+	// alone, by the rule set_post_quantum. It is 0 if there is none, or the rule's entry is missing.
+	PostQuantumFrom ledger.Seqno
+
 	SignedBy Voucher // who vouches for LastSigned, and so for the ledger up to there
 	Parts    []Part  // one for each service that wrote it, oldest first
 
@@ -226,6 +230,9 @@ func (r *Report) Summary() string {
 			escape.Plural(r.Opened, "entry", "entries"),
 			escape.Plural(len(r.SecretsKnown), "secret", "secrets"),
 			escape.Plural(r.Evidence, "commit evidence matches", "commit evidences match"))
+	}
+	if r.PostQuantumFrom > 0 {
+		fmt.Fprintf(&b, "post-quantum from seqno %d on\n", r.PostQuantumFrom)
 	}
 	if e := r.EndsEarly; e != nil {
 		fmt.Fprintf(&b, "ENDS EARLY: %s was left out, and seems to go on from %d\n",

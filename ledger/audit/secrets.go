@@ -10,10 +10,11 @@ import (
 // secretState follows the ledger secrets: when each was made, and what the ledger holds to recover
 // them.
 type secretState struct {
-	starts    []ledger.Seqno    // first seqno of each secret, ascending
-	rows      []historicalLink  // rows of historicalSecretsTable
-	shares    *recoveryShareSet // the newest row of recoverySharesTable
-	threshold int
+	starts     []ledger.Seqno    // first seqno of each secret, ascending
+	rows       []historicalLink  // rows of historicalSecretsTable
+	shares     *recoveryShareSet // the newest row of recoverySharesTable
+	threshold  int
+	protection protection
 }
 
 // Sizes of sealed values, with the layout tag(16) | iv(12) | ciphertext.
@@ -84,6 +85,7 @@ func (c *checker) applySecretTables(ws ledger.WriteSet) {
 	if b, ok := ws.Single(encryptedSecretsTable); ok {
 		c.checkSecretRecipients(b)
 	}
+	c.secrets.protection.apply(c.id.Seqno, ws)
 }
 
 // applyHistoricalSecret checks a link of the chain of ledger secrets.

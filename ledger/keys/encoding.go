@@ -21,6 +21,9 @@ const (
 	pemRequest     = "CERTIFICATE REQUEST"
 )
 
+// pemRSAPublicKey is the label of PKCS #1, which this package only reads.
+const pemRSAPublicKey = "RSA PUBLIC KEY"
+
 // MaxPEM bounds every PEM text that this package reads.
 const MaxPEM = 64 << 10
 

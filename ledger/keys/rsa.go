@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"crypto/hpke"
 	"crypto/rsa"
 	"crypto/sha256"
 	"crypto/x509"
@@ -9,9 +10,9 @@ import (
 	"io"
 )
 
-// Sizes of RSA keys in bits. Members' and nodes' encryption keys are RSA, since recovery shares and
-// ledger secrets are wrapped with OAEP. The wrapped texts stay on the ledger for ever, so new keys
-// are larger than those of CCF's tools, which are still accepted.
+// Sizes of RSA keys in bits. Recovery shares and ledger secrets are wrapped with OAEP, unless the
+// key is hybrid. The wrapped texts stay on the ledger for ever, so new keys are larger than those
+// of CCF's tools, which are still accepted.
 const (
 	EncryptionKeyBits = 3072
 	minRSABits        = 2048
@@ -20,14 +21,17 @@ const (
 
 var (
 	// ErrRSA means that a key cannot wrap shares.
-	ErrRSA = errors.New("the encryption key must be an RSA key of 2048 to 16384 bits")
+	ErrRSA = errors.New("unless it is hybrid, the encryption key must be an RSA key of 2048 to 16384 bits")
 	// ErrDecrypt means that decryption failed. It gives no details on purpose.
 	ErrDecrypt = errors.New("RSA-OAEP decryption failed")
 )
 
-// EncryptionKey is an RSA private key that unwraps shares and ledger secrets.
-// It never prints its secret.
-type EncryptionKey struct{ rsa *rsa.PrivateKey }
+// EncryptionKey is a private key that unwraps shares and ledger secrets. That of a member is RSA or
+// hybrid, and that of a node is both. It never prints its secret.
+type EncryptionKey struct {
+	rsa    *rsa.PrivateKey
+	hybrid hpke.PrivateKey
+}
 
 // generateRSA is a variable for tests/fixture/quickkeys, which no program links.
 var generateRSA = rsa.GenerateKey
@@ -48,11 +52,14 @@ func GenerateEncryptionKeyWithSize(random io.Reader, bits int) (*EncryptionKey, 
 	return &EncryptionKey{rsa: key}, nil
 }
 
-// ParseEncryptionKeyPEM reads an RSA private key in PKCS#8 or PKCS#1 form.
+// ParseEncryptionKeyPEM reads a hybrid key in PKCS#8 form, or an RSA key in that or PKCS#1.
 func ParseEncryptionKeyPEM(text []byte) (*EncryptionKey, error) {
 	block, err := decodePEM(text, pemPrivateKey, "RSA PRIVATE KEY")
 	if err != nil {
 		return nil, err
+	}
+	if NamesHybridKey(block.Bytes) {
+		return parseHybridPrivate(block.Bytes)
 	}
 	var key any
 	if block.Type == pemPrivateKey {
@@ -70,26 +77,42 @@ func ParseEncryptionKeyPEM(text []byte) (*EncryptionKey, error) {
 	return &EncryptionKey{rsa: private}, nil
 }
 
-// PEM returns the PKCS#8 text of the key. It is secret.
+// PEM returns the PKCS#8 text of a member's key. It is secret.
 func (k *EncryptionKey) PEM() ([]byte, error) {
-	der, err := x509.MarshalPKCS8PrivateKey(k.rsa)
+	var der []byte
+	var err error
+	if k.rsa != nil {
+		der, err = x509.MarshalPKCS8PrivateKey(k.rsa)
+	} else {
+		der, err = marshalHybridPrivate(k.hybrid)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("encoding an encryption key: %w", err)
 	}
 	return encodePEM(pemPrivateKey, der), nil
 }
 
-// PublicPEM returns the text of the public key, as members and nodes register it.
+// PublicPEM returns the text of the public key, as members and nodes register it. A node's RSA key
+// comes first, since CCF and earlier releases read only the first block, and store the whole text.
 func (k *EncryptionKey) PublicPEM() ([]byte, error) {
-	der, err := x509.MarshalPKIXPublicKey(&k.rsa.PublicKey)
-	if err != nil {
-		return nil, fmt.Errorf("encoding an encryption key: %w", err)
+	var text []byte
+	if k.rsa != nil {
+		der, err := x509.MarshalPKIXPublicKey(&k.rsa.PublicKey)
+		if err != nil {
+			return nil, fmt.Errorf("encoding an encryption key: %w", err)
+		}
+		text = PublicPEM(der)
 	}
-	return encodePEM(pemPublicKey, der), nil
+	if k.hybrid != nil {
+		text = append(text, PublicPEM(marshalHybridPublic(k.hybrid.PublicKey()))...)
+	}
+	return text, nil
 }
 
-// Decrypt opens an RSA-OAEP ciphertext with SHA-256 for both the hash and the mask, and no label.
-func (k *EncryptionKey) Decrypt(ciphertext []byte) ([]byte, error) {
+func (k *EncryptionKey) openRSA(ciphertext []byte) ([]byte, error) {
+	if k.rsa == nil {
+		return nil, errors.New("it is damaged or sealed for an RSA key, and this is a hybrid key")
+	}
 	plain, err := rsa.DecryptOAEP(sha256.New(), nil, k.rsa, ciphertext, nil)
 	if err != nil {
 		return nil, ErrDecrypt
@@ -106,9 +129,9 @@ func (k *EncryptionKey) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, R
 // MarshalJSON hides the key.
 func (k *EncryptionKey) MarshalJSON() ([]byte, error) { return []byte(`"` + Redacted + `"`), nil }
 
-// ParseEncryptionPublicPEM reads the RSA public key of a member or node.
+// ParseEncryptionPublicPEM reads an RSA public key. ParseRecipientPEM reads both kinds.
 func ParseEncryptionPublicPEM(text []byte) (*rsa.PublicKey, error) {
-	block, err := decodePEM(text, pemPublicKey, "RSA PUBLIC KEY")
+	block, err := decodePEM(text, pemPublicKey, pemRSAPublicKey)
 	if err != nil {
 		return nil, err
 	}

@@ -2,14 +2,17 @@ package client
 
 import (
 	"context"
-	"encoding/base64"
+	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"concordat/ledger"
 	"concordat/ledger/cose"
+	"concordat/ledger/keys"
 )
 
 // ServiceInfo is the service's description of itself for members.
@@ -18,7 +21,9 @@ type ServiceInfo struct {
 	Certificate   string `json:"certificate"`
 	Created       string `json:"creationTransactionId"`
 	RecoveryCount uint64 `json:"recoveryCount"`
-	Configuration struct {
+	// PostQuantumFrom is the first seqno that the rule set_post_quantum protects, 0 for none.
+	PostQuantumFrom ledger.Seqno `json:"postQuantumFrom,omitempty"`
+	Configuration   struct {
 		RecoveryThreshold int `json:"recoveryThreshold"`
 	} `json:"configuration"`
 }
@@ -35,6 +40,9 @@ type EncryptedShare struct {
 	Share []byte `json:"encryptedShare"`
 	// Commitments serve to check a verifiable share. They are nil with CCF's shares.
 	Commitments []byte `json:"commitments"`
+	// NodeKeys are the encryption keys of the trusted nodes, by their ids. Only a share for a hybrid
+	// key comes with them.
+	NodeKeys map[string]string `json:"nodeKeys,omitempty"`
 }
 
 // EncryptedShare returns a member's recovery share.
@@ -62,11 +70,45 @@ func (s *Submission) Missing() int {
 	return max(s.Threshold-s.Submitted, 0)
 }
 
+// encodeSubmission seals a share for the nodes if it was dealt to a hybrid key. The service has no
+// say in that: a node before 0.6.0 would take the share, and write all old secrets under RSA.
+func (c *Client) encodeSubmission(ctx context.Context, member string,
+	share []byte) ([]byte, error) {
+	dealt, err := c.EncryptedShare(ctx, member)
+	if refused, ok := errors.AsType[*ServiceError](err); ok &&
+		strings.HasPrefix(refused.Message, "Recovery share not found") {
+		err = nil // the service refuses the submission in its own words
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !keys.IsHybridCiphertext(dealt.Share) {
+		return json.Marshal(map[string][]byte{"share": share})
+	}
+	if len(dealt.NodeKeys) == 0 {
+		return nil, fmt.Errorf("%w: this node is of a release before 0.6.0: recover with a later one", ErrNotPostQuantum)
+	}
+	sealed := map[string][]byte{}
+	for id, pem := range dealt.NodeKeys {
+		key, err := keys.ParseHybridRecipientPEM([]byte(pem))
+		if err != nil {
+			return nil, fmt.Errorf("%w: node %.8q has no hybrid key: remove it, or recover again with version 0.6.0 or later", ErrNotPostQuantum, id)
+		}
+		if sealed[id], err = key.Seal(rand.Reader, keys.SubmissionFor(member, id),
+			share); err != nil {
+			return nil, err
+		}
+	}
+	return json.Marshal(map[string]any{"sealedShares": sealed})
+}
+
+// ErrNotPostQuantum means that a share of a hybrid key was not sent.
+var ErrNotPostQuantum = errors.New("the share was not submitted, since the ledger's secrets would come under RSA")
+
 // SubmitShare submits a member's decrypted recovery share. A node that the service trusts reads it,
-// and seals it before it is written.
+// and seals it before it is written. The share of a hybrid key travels sealed for the nodes.
 func (c *Client) SubmitShare(ctx context.Context, m *Member, share []byte) (*Submission, error) {
-	payload, err :=
-		json.Marshal(map[string]string{"share": base64.StdEncoding.EncodeToString(share)})
+	payload, err := c.encodeSubmission(ctx, m.ID, share)
 	if err != nil {
 		return nil, err
 	}

@@ -345,15 +345,28 @@ function parseUrl(url) {
     }
   }
 
+  // X-Wing, which ccf.crypto does not read: its size and algorithm, and then 1,216 bytes.
+  const HYBRID_KEY = /^-----BEGINPUBLICKEY-----MIIE1DANBgsrBgEEAYPmLYHIegOCBMEA([^-]*)-----ENDPUBLICKEY-----$/;
+
   function checkEncryptionKey(pem, field) {
     checkType(pem, "string", field);
+    const hybrid = HYBRID_KEY.exec(tidy(pem).replace(/\s/g, ""));
+    if (hybrid !== null) {
+      if (hybrid[1].length !== 1624) {
+        throw new Error(`${field} is a hybrid key that is damaged or truncated`);
+      }
+      return;
+    }
+    if (get("concordat.post_quantum") !== undefined) {
+      throw new Error(`${field} must be a hybrid key under the rule set_post_quantum: \`concordat init member --post-quantum\` makes one`);
+    }
     try {
       // ccf.crypto does not read the form of PKCS #1, which the service takes too.
       if (!pem.includes("-----BEGIN RSA PUBLIC KEY-----")) {
         ccf.crypto.pubRsaPemToJwk(tidy(pem));
       }
     } catch {
-      throw new Error(`${field} must be a public RSA key in PEM format`);
+      throw new Error(`${field} must be a public RSA key in PEM format, or a hybrid one`);
     }
   }
 

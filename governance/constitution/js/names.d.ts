@@ -15,7 +15,9 @@ interface ConstitutionHost {
     | "public:ccf.gov.builtin_app"
     | "public:ccf.gov.concordat.closed_service"
     | "public:ccf.gov.concordat.disclosures"
+    | "public:ccf.gov.concordat.post_quantum"
     | "public:ccf.gov.concordat.readers"
+    | "public:ccf.gov.members.encryption_public_keys"
     | "public:ccf.gov.members.follower_keys"
     | "public:ccf.gov.nodes.vacant_seats"
     | "public:ccf.gov.service.authority_overlap"
@@ -27,10 +29,12 @@ interface ConstitutionHost {
       has(key: ArrayBuffer): boolean;
       set(key: ArrayBuffer, value: ArrayBuffer): void;
       delete(key: ArrayBuffer): void;
+      forEach(visit: (value: ArrayBuffer, key: ArrayBuffer) => void): void;
     }
   >;
   bufToJsonCompatible(bytes: ArrayBuffer): unknown;
   jsonCompatibleToBuf(value: unknown): ArrayBuffer;
+  node: { triggerLedgerRekey(): void };
   strToBuf(text: string): ArrayBuffer;
   crypto: { isValidX509CertBundle(pem: string): boolean };
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"concordat/ledger/base/textfile"
+	"concordat/ledger/keys"
 )
 
 // maxFileBytes bounds a file with certificates and keys, in bytes.
@@ -192,10 +193,15 @@ func encodePrivateKey(name string, blocks []*pem.Block) ([]byte, error) {
 	if i < 0 {
 		return nil, fmt.Errorf("%s: %s", name, describeMismatch("a private key", blocks))
 	}
-	if _, err := parseKey(blocks[i]); err != nil {
+	text := pem.EncodeToMemory(&pem.Block{Type: blocks[i].Type, Bytes: blocks[i].Bytes})
+	if keys.NamesHybridKey(blocks[i].Bytes) {
+		if _, err := keys.ParseEncryptionKeyPEM(text); err != nil {
+			return nil, fmt.Errorf("%s: %w: take another copy of it", name, err)
+		}
+	} else if _, err := parseKey(blocks[i]); err != nil {
 		return nil, fmt.Errorf("%s: its private key cannot be read: the file is damaged, or the key is of a kind that is not known here", name)
 	}
-	return pem.EncodeToMemory(&pem.Block{Type: blocks[i].Type, Bytes: blocks[i].Bytes}), nil
+	return text, nil
 }
 
 // parseKey reads a private key in any form that has its own label.

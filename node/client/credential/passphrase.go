@@ -61,10 +61,13 @@ func decryptWithPassphrase(block *pem.Block, phrase []byte) ([]*pem.Block, error
 		if err != nil && err.Error() != "pkcs8: incorrect password" {
 			return nil, errors.New("it is encrypted in a way that is not known here: convert it with `openssl pkcs8 -topk8 -v2 aes-256-cbc -in FILE -out key.pem`")
 		}
-		if err != nil {
-			return nil, errWrongPassphrase
+		if err == nil {
+			return marshalKeyBlock(key)
 		}
-		return marshalKeyBlock(key)
+		if hybrid := decryptHybridKey(block.Bytes, phrase); hybrid != nil {
+			return []*pem.Block{hybrid}, nil
+		}
+		return nil, errWrongPassphrase
 	}
 	//lint:ignore SA1019 people have such keys, which are read here and never written
 	der, err := x509.DecryptPEMBlock(block, phrase)

@@ -12,6 +12,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
+	"concordat/ledger/kv"
 )
 
 // A service gives its private key and the ledger secrets to a new node. They are worth more than
@@ -79,6 +80,19 @@ func (o *keyOffer) verifyKey(cert *x509.Certificate) (hpke.PublicKey, error) {
 		return nil, newRefusal(BadKey, "The key in %s is no X-Wing key.", offerName)
 	}
 	return key, nil
+}
+
+// checkPostQuantum refuses, under the rule set_post_quantum, a node that would get secrets under RSA
+// or a curve alone: in the response, or by a later rekey.
+func (r *Request) checkPostQuantum(tx *kv.Tx) error {
+	if !tx.Map(tables.PostQuantumTable).Has(tables.Z8) {
+		return nil
+	}
+	_, err := keys.ParseHybridRecipientPEM([]byte(r.Info.EncryptionPubKey))
+	if err != nil || r.offer == nil {
+		return newRefusal(BadKey, "This service gives its secrets only to hybrid keys (set_post_quantum), and the joining node has none: start a program of version 0.6.0 or later.")
+	}
+	return nil
 }
 
 // Encode does the same as the function Encode, and adds the offer to the request, and the

@@ -82,6 +82,9 @@ func (j *JoinHandler) Join(tx *kv.Tx, s *Service, req *Request, by Caller) (*Res
 	if _, err := keys.CertKey(by.Cert); err != nil {
 		return nil, newRefusal(BadKey, "%v", err)
 	}
+	if err := req.checkPostQuantum(tx); err != nil {
+		return nil, err
+	}
 	c := &joinAttempt{
 		JoinHandler: j, tx: tx, service: service, local: s, req: req, cert: by.Cert,
 		id: keys.CertKeyID(by.Cert),

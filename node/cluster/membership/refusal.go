@@ -25,7 +25,7 @@ const (
 	BadCSR
 	// BadState: the node was part of the service before and was retired.
 	BadState
-	// BadKey: the client certificate cannot be that of a node.
+	// BadKey: the client certificate cannot be that of a node, or the node lacks another key.
 	BadKey
 	// BadWarrant: the operator did not sign for this node.
 	BadWarrant

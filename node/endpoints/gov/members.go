@@ -5,6 +5,7 @@ import (
 
 	"concordat/governance"
 	"concordat/governance/tables"
+	"concordat/ledger/keys"
 	"concordat/node/http/frontend"
 )
 
@@ -58,11 +59,19 @@ func getEncryptedShare(c *frontend.Context) error {
 	if err != nil {
 		return err
 	}
+	var nodeKeys map[string]string
+	if keys.IsHybridCiphertext(share) {
+		if nodeKeys, err = governance.TrustedNodeKeys(c.Tx()); err != nil {
+			return err
+		}
+	}
 	return respondJSON(c, struct {
 		Commitments    []byte `json:"commitments,omitempty"` // of verifiable shares; CCF has none
 		EncryptedShare []byte `json:"encryptedShare"`
 		MemberID       string `json:"memberId"`
-	}{commitments, share, id})
+		// NodeKeys are those for which the member seals a hybrid share when it submits it.
+		NodeKeys map[string]string `json:"nodeKeys,omitempty"`
+	}{commitments, share, id, nodeKeys})
 }
 
 func (h *Handlers) submitShare(c *frontend.Context) error {

@@ -74,6 +74,7 @@ var schemas = jsonObject{
 
 	"EncryptedShare": objectSchema(jsonObject{
 		"commitments?": bytes64, "encryptedShare": bytes64, "memberId": id,
+		"nodeKeys?": jsonObject{"type": "object", "additionalProperties": text},
 	}),
 	"Error": objectSchema(jsonObject{"error": objectSchema(jsonObject{
 		"code": text, "message": text, "details?": arrayOf(jsonObject{"type": "object"}),
@@ -116,7 +117,10 @@ var schemas = jsonObject{
 		})))})),
 	"ScriptFailure": objectSchema(jsonObject{"reason": text, "trace?": text}),
 	"ServiceInfo":   serviceSchema,
-	"Share":         objectSchema(jsonObject{"share": bytes64}),
+	"Share": objectSchema(jsonObject{
+		"share?":        bytes64,
+		"sealedShares?": jsonObject{"type": "object", "additionalProperties": bytes64},
+	}),
 	"ShareSubmission": objectSchema(jsonObject{
 		"fullKeySubmitted": boolean, "message": text, "recoveryThreshold": number,
 		"submittedCount": number,
@@ -180,7 +184,7 @@ var overviewSchema = objectSchema(jsonObject{
 })
 
 var serviceSchema = objectSchema(jsonObject{
-	"certificate": text, "creationTransactionId?": text,
+	"certificate": text, "creationTransactionId?": text, "postQuantumFrom?": number,
 	"previousServiceCreationTransactionId?": text, "recoveryCount": number, "serviceData": anyValue,
 	"status": oneOf("Opening", "Open", "WaitingForRecoveryShares", "Recovering"),
 	"configuration?": objectSchema(jsonObject{

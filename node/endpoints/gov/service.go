@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"sort"
 
+	"concordat/governance"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
@@ -33,6 +34,7 @@ type infoView struct {
 	Certificate   string               `json:"certificate"`
 	Configuration *configView          `json:"configuration,omitempty"`
 	Creation      string               `json:"creationTransactionId,omitempty"`
+	PostQuantum   ledger.Seqno         `json:"postQuantumFrom,omitempty"` // Concordat's own
 	Previous      string               `json:"previousServiceCreationTransactionId,omitempty"`
 	RecoveryCount uint64               `json:"recoveryCount"`
 	ServiceData   any                  `json:"serviceData"`
@@ -50,6 +52,7 @@ func getServiceInfo(c *frontend.Context) error {
 	out := infoView{
 		Certificate: service.Cert, Creation: service.CurrentServiceCreateTxID,
 		ServiceData: orNull(service.ServiceData), Status: service.Status,
+		PostQuantum: governance.PostQuantumFrom(c.Tx()),
 	}
 	if service.RecoveryCount != nil {
 		out.RecoveryCount = *service.RecoveryCount

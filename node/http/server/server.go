@@ -20,7 +20,10 @@ type Config struct {
 	RefuseBody func(req *Request, message string, resp *Response)
 	// OnFull, when set, is called for each session that is refused because an interface is full.
 	OnFull func()
-	Log    *slog.Logger
+	// ForcesHybrid, when set, is asked at each handshake of an interface without Hybrid. If it
+	// reports true, the interface acts as one with it.
+	ForcesHybrid func() bool
+	Log          *slog.Logger
 }
 
 // Server accepts connections of any number of interfaces and hands their requests to one Handler.

@@ -99,14 +99,16 @@ func (s *Server) tlsConfig(iface *Interface) *tls.Config {
 	if iface.HTTP2 {
 		v.proto = "h2"
 	}
-	if iface.Hybrid {
-		v.groups = hybridGroups
-	}
+	hybrid := &tlsConfigCache{proto: v.proto, groups: hybridGroups}
 	return &tls.Config{
 		MinVersion: tls.VersionTLS12,
 		ClientAuth: tls.RequestClientCert,
 		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-			return v.configForHello(s.certs.forAuthority(iface.Authority), hello), nil
+			cert := s.certs.forAuthority(iface.Authority)
+			if iface.Hybrid || s.cfg.ForcesHybrid != nil && s.cfg.ForcesHybrid() {
+				return hybrid.configForHello(cert, hello), nil
+			}
+			return v.configForHello(cert, hello), nil
 		},
 	}
 }

@@ -116,6 +116,11 @@ func (r *Report) renderFacts() markup {
 			committed = text("entry %s, as a receipt proves", r.CommittedTo)
 		}
 		add("Committed up to", committed)
+		postQuantum := markup("no: whoever breaks RSA can read a copy of this ledger")
+		if r.PostQuantum > 0 {
+			postQuantum = text("from seqno %d on", r.PostQuantum)
+		}
+		add("Post-quantum secrecy", postQuantum)
 	}
 	switch {
 	case r.Floor == nil:

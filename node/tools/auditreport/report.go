@@ -44,6 +44,7 @@ type Report struct {
 	Period       *Period          `json:"period,omitempty"`
 	LastRoot     *SignedRoot      `json:"last_root,omitempty"`
 	CommittedTo  string           `json:"commit_proven_to,omitempty"`
+	PostQuantum  ledger.Seqno     `json:"post_quantum_from,omitempty"`
 	Governance   *history.Summary `json:"governance,omitempty"`
 	Members      []*Member        `json:"members,omitempty"`
 	Code         []*Code          `json:"code,omitempty"`
@@ -147,7 +148,7 @@ func (r *Report) addVerifiedLedger(in *Input) {
 		r.CommittedTo = a.Committed.String()
 	}
 	r.Governance, r.Members, r.Code, r.Nodes = new(h.reader.Summary()), h.members, h.code, in.Nodes
-	r.Grants, r.Steps = h.grants, h.steps
+	r.Grants, r.Steps, r.PostQuantum = h.grants, h.steps, a.PostQuantumFrom
 	r.Checks = append(r.Checks, checkGovernance(r.Governance, h.findings, in.AllowUnproven),
 		checkNodes(in.Nodes))
 	r.addReservations(in)

@@ -187,6 +187,7 @@ func (a *app) rootCmd() *cobra.Command {
 	}
 	root.AddCommand(
 		a.nodeCmd(), a.devCmd(), a.keygenCmd(), gov.Command(a.App), web.ConsoleCommand(a.App),
+		a.encryptKeyCmd(),
 		a.appCmd(), model.Command(a.App), a.callCmd(), a.ledgerCmd(), web.ExploreCommand(a.App),
 		a.receiptCmd(), snapshotCommand(a.App), backup.Command(a.App), recovery.Command(a.App),
 		attest.Command(a.App), enclaveCommand(a.App), benchCommand(a.App), a.doctorCmd(),

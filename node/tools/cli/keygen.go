@@ -25,8 +25,8 @@ var curves = map[string]elliptic.Curve{
 }
 
 type keygenFlags struct {
-	name, dir, curve string
-	encryption       bool
+	name, dir, curve     string
+	encryption, isHybrid bool
 }
 
 func (a *app) keygenCmd() *cobra.Command {
@@ -36,6 +36,7 @@ func (a *app) keygenCmd() *cobra.Command {
 		Short: "Generate the keys of a member, a user or an operator",
 		Long: "Writes NAME_privk.pem and NAME_cert.pem (a self-signed certificate, valid for a year). With --enc-key also\n" +
 			"NAME_enc_privk.pem and NAME_enc_pubk.pem, an RSA-3072 pair: a member who has one receives a recovery share.\n" +
+			"With --post-quantum that pair is hybrid, of ML-KEM-768 and X25519.\n" +
 			"Private keys are readable by their owner only; an existing file is never overwritten.",
 		Example: "  concordat keygen --name alice --enc-key --dir keys",
 		Args:    exactArgs(0, "no arguments"),
@@ -48,6 +49,7 @@ func (a *app) keygenCmd() *cobra.Command {
 		"identity curve: secp256r1, secp384r1 or secp521r1")
 	c.Flags().BoolVar(&f.encryption, "enc-key", false,
 		"also make an encryption pair for a recovery share")
+	c.Flags().BoolVar(&f.isHybrid, "post-quantum", false, "as --enc-key, with a hybrid pair")
 	return cmdutil.AllowIDOutput(c)
 }
 
@@ -99,8 +101,8 @@ func writeIdentity(f keygenFlags, curve elliptic.Curve) (keygenResult, error) {
 		return r, err
 	}
 	files := []keyFile{{"_privk.pem", private, 0o600}, {"_cert.pem", cert, 0o644}}
-	if f.encryption {
-		more, err := generateEncryptionFiles()
+	if f.encryption || f.isHybrid {
+		more, err := generateEncryptionFiles(f.isHybrid)
 		if err != nil {
 			return r, err
 		}
@@ -132,8 +134,13 @@ type keyFile struct {
 	mode    os.FileMode
 }
 
-func generateEncryptionFiles() ([]keyFile, error) {
-	enc, err := keys.GenerateEncryptionKey(rand.Reader)
+func generateEncryptionFiles(isHybrid bool) (files []keyFile, err error) {
+	var enc *keys.EncryptionKey
+	if isHybrid {
+		enc, err = keys.GenerateHybridKey()
+	} else {
+		enc, err = keys.GenerateEncryptionKey(rand.Reader)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -156,6 +156,7 @@ type auditResult struct {
 	EndsEarly      string           `json:"ends_early,omitempty"`
 	Uncovered      []uncoveredRange `json:"uncovered,omitempty"`
 	CommittedTo    string           `json:"commit_proven_to,omitempty"`
+	PostQuantum    ledger.Seqno     `json:"post_quantum_from,omitempty"`
 	Floor          string           `json:"floor,omitempty"` // if the ledger continues it
 	Report         *reportSummary   `json:"report,omitempty"`
 	// For the text: whether something is wrong, and whether the service is trusted.
@@ -309,6 +310,7 @@ func newAuditResult(r *audit.Report, trusted bool) *auditResult {
 		ServiceStatus: r.Service.Status, Services: r.Services, Opened: r.Opened,
 		Private: r.PrivateEntries, Requests: r.Requests, Receipts: r.Receipts,
 		Fingerprint: r.Service.KeyID, Platforms: r.Platforms, CommittedTo: formatTxID(r.Committed),
+		PostQuantum: r.PostQuantumFrom,
 	}
 	out.SignedBy, out.Parts, out.altered, out.trusted = r.SignedBy.String(), []auditPart{},
 		r.Altered(), trusted
@@ -459,6 +461,9 @@ func (r *auditResult) writeText(w io.Writer) {
 	}
 	if r.Valid && r.trusted {
 		fmt.Fprintf(w, "  %s\n", describeCommit(r.CommittedTo))
+	}
+	if r.Valid && r.PostQuantum > 0 {
+		fmt.Fprintf(w, "  post-quantum from seqno %d on: no later secret is under RSA or a curve alone\n", r.PostQuantum)
 	}
 	if r.Floor != "" {
 		fmt.Fprintf(w, "  continues the earlier audit, which ended at %s\n", r.Floor)

@@ -251,8 +251,8 @@ func (s *state) checkKeysAreNew(card founding.Identity) error {
 // keyIDs leaves out what is absent or cannot be read.
 func keyIDs(recoveryKey string, certs ...string) map[string]bool {
 	ids := map[string]bool{}
-	if key, err := keys.ParseEncryptionPublicPEM([]byte(recoveryKey)); err == nil {
-		ids[string(key.N.Bytes())] = true
+	for _, digest := range organisation.KeyDigests(recoveryKey) {
+		ids[digest] = true
 	}
 	for _, text := range certs {
 		if cert, err := keys.ParseCertPEM([]byte(text)); err == nil {

@@ -14,7 +14,6 @@ package founding
 
 import (
 	"context"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"strings"
@@ -88,6 +87,9 @@ func (id Identity) Fingerprint() string { return organisation.Identity(id).Finge
 // MemberID returns the id that the service gives to the member of a verified card.
 func (id Identity) MemberID() string { return certID(id.MemberCert) }
 
+// IsHybrid reports whether the recovery key is hybrid.
+func (id Identity) IsHybrid() bool { return keys.IsHybridPEM([]byte(id.RecoveryKey)) }
+
 func (id Identity) operatorID() string { return certID(id.OperatorCert) }
 
 // certID returns "" for a text that is no certificate.
@@ -113,15 +115,14 @@ func (id Identity) keyIDs() ([]string, error) {
 		}
 		ids = append(ids, keys.CertKeyID(cert))
 	}
-	key, err := keys.ParseEncryptionPublicPEM([]byte(id.RecoveryKey))
+	key, err := keys.ParseRecipientPEM([]byte(id.RecoveryKey))
 	if err != nil {
 		return nil, fmt.Errorf("the recovery key: %w", err)
 	}
-	spki, err := x509.MarshalPKIXPublicKey(key)
-	if err != nil || string(keys.PublicPEM(spki)) != id.RecoveryKey {
+	if string(keys.PublicPEM(key.SPKI())) != id.RecoveryKey {
 		return nil, errors.New("there is other text with the recovery key")
 	}
-	return append(ids, keys.NodeID(spki)), nil
+	return append(ids, keys.NodeID(key.SPKI())), nil
 }
 
 // verifyCards verifies each card, and refuses a name or a key that appears twice. With either, one

@@ -157,6 +157,11 @@ func (c *Charter) founder() *Card {
 	return c.findCard(func(card Card) bool { return card.Name == c.Founder })
 }
 
+// IsPostQuantum reports whether the service begins under the rule set_post_quantum.
+func (c *Charter) IsPostQuantum() bool {
+	return c.findCard(func(card Card) bool { return !card.IsHybrid() }) == nil
+}
+
 // has reports whether an identity is in the charter, unchanged.
 func (c *Charter) has(id Identity) bool {
 	return c.findCard(func(card Card) bool { return card.Identity == id }) != nil

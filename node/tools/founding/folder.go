@@ -72,6 +72,21 @@ type ExistingKey struct {
 // InitMember makes the keys, the card and the profile of an organisation. It makes no member's key
 // if there is an existing one. It overwrites nothing.
 func InitMember(ctx context.Context, dir, name string, existing *ExistingKey) (*Folder, error) {
+	return initMember(ctx, dir, name, existing,
+		func() (*keys.EncryptionKey, error) { return keys.GenerateEncryptionKey(rand.Reader) })
+}
+
+// InitHybridMember is InitMember with a hybrid recovery key in place of an RSA key.
+func InitHybridMember(ctx context.Context, dir, name string,
+	existing *ExistingKey) (*Folder, error) {
+	return initMember(ctx, dir, name, existing, keys.GenerateHybridKey)
+}
+
+// recoveryKeyMaker makes a recovery key of one kind.
+type recoveryKeyMaker func() (*keys.EncryptionKey, error)
+
+func initMember(ctx context.Context, dir, name string, existing *ExistingKey,
+	makeRecoveryKey recoveryKeyMaker) (*Folder, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, err
@@ -80,7 +95,7 @@ func InitMember(ctx context.Context, dir, name string, existing *ExistingKey) (*
 	if f.exists(profile.FolderFile) {
 		return nil, fmt.Errorf("this folder has a member already, in %s: go on with `concordat init service` or `concordat join`, or use a new folder", profile.FolderFile)
 	}
-	id, files, err := generateKeys(name)
+	id, files, err := generateKeys(name, makeRecoveryKey)
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +133,8 @@ func InitMember(ctx context.Context, dir, name string, existing *ExistingKey) (*
 }
 
 // generateKeys makes the recovery key and the operator's key.
-func generateKeys(name string) (id Identity, files []file, err error) {
+func generateKeys(name string,
+	makeRecoveryKey recoveryKeyMaker) (id Identity, files []file, err error) {
 	if err := ValidateName(name); err != nil {
 		return id, nil, err
 	}
@@ -126,7 +142,7 @@ func generateKeys(name string) (id Identity, files []file, err error) {
 	if err != nil {
 		return id, nil, err
 	}
-	recovery, err := keys.GenerateEncryptionKey(rand.Reader)
+	recovery, err := makeRecoveryKey()
 	if err != nil {
 		return id, nil, err
 	}

@@ -112,7 +112,10 @@ func (c *Charter) checkGovernance(ws ledger.WriteSet) error {
 		return err
 	}
 	var usual tables.ServiceConfig
+	_, hasRule := ws.Single(tables.PostQuantumTable)
 	switch {
+	case c.IsPostQuantum() && !hasRule:
+		return mismatch("it lacks the rule set_post_quantum, although all recovery keys are hybrid")
 	case DigestOf(text) != c.Constitution:
 		return mismatch("it has another constitution, with the SHA-256 %s", DigestOf(text))
 	case config.RecoveryThreshold != uint64(c.Threshold):

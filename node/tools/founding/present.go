@@ -238,9 +238,9 @@ func (p *Present) CheckCard(id Identity) error {
 }
 
 func isSameRecoveryKey(a, b string) bool {
-	first, errFirst := keys.ParseEncryptionPublicPEM([]byte(a))
-	second, errSecond := keys.ParseEncryptionPublicPEM([]byte(b))
-	return errFirst == nil && errSecond == nil && first.Equal(second)
+	first, errFirst := keys.ParseRecipientPEM([]byte(a))
+	second, errSecond := keys.ParseRecipientPEM([]byte(b))
+	return errFirst == nil && errSecond == nil && slices.Equal(first.SPKI(), second.SPKI())
 }
 
 // IsInRule reports whether an organisation's node gets its seat back without a vote.

@@ -84,6 +84,8 @@ type Facts struct {
 	IsKeyringClosed bool
 	// IsOpenToStrangers is only set on hardware.
 	IsOpenToStrangers bool
+	// PostQuantumFrom is the first seqno that the rule set_post_quantum protects, 0 for none.
+	PostQuantumFrom uint64
 
 	Follower      *follow.Status
 	FollowerFault error
@@ -401,6 +403,7 @@ func (f *Facts) fetchDetails(ctx context.Context, c *client.Client) (err error) 
 	f.fetchConsortium(ctx, c)
 	f.fetchUpgrade(ctx, c)
 	f.fetchClosed(ctx, c)
+	f.fetchPostQuantum(ctx, c)
 	if err := f.fetchQuotes(ctx, c); err != nil {
 		return err
 	}

@@ -63,6 +63,9 @@ type Summary struct {
 	Engine string `json:"engine,omitempty"`
 	// Strangers is set while a service on hardware is not closed to them.
 	Strangers string `json:"strangers,omitempty"`
+	// PostQuantum and its first seqno are set under the rule set_post_quantum.
+	PostQuantum     string `json:"post_quantum,omitempty"`
+	PostQuantumFrom uint64 `json:"post_quantum_from,omitempty"`
 	// Firmware is set while a node's host lacks a fix that AMD has published.
 	Firmware string `json:"firmware,omitempty"`
 	// Keyring is set if members voted for set_erasure, and Erasures once a node has the keyring.
@@ -139,6 +142,7 @@ func Summarize(f *Facts, now time.Time) *Summary {
 	s.noteRecovery(f)
 	s.noteEngines(f)
 	s.noteStrangers(f)
+	s.notePostQuantum(f)
 	s.listDuties(f)
 	s.listTasks(f)
 	s.noteWarnings(f, describeExpiringUsers(f, now) != "")

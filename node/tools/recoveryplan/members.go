@@ -11,6 +11,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/client"
+	"concordat/node/client/credential"
 )
 
 // Member is a member who takes part, with all keys that a recovery needs.
@@ -22,16 +23,16 @@ type Member struct {
 
 // LoadMember reads the files that `concordat keygen --name NAME --enc-key` wrote:
 // NAME_cert.pem, NAME_privk.pem and NAME_enc_privk.pem.
-func LoadMember(name string) (*Member, error) {
+func LoadMember(name string, files credential.Reader) (*Member, error) {
 	m, err := client.LoadMember(name+"_cert.pem", name+"_privk.pem")
 	if err != nil {
 		return nil, err
 	}
-	return withRecoveryKey(m, name)
+	return withRecoveryKey(m, name, files)
 }
 
 // LoadVaultMember is LoadMember for a member whose signing key is in a vault.
-func LoadVaultMember(name string, by client.Signer) (*Member, error) {
+func LoadVaultMember(name string, by client.Signer, files credential.Reader) (*Member, error) {
 	cert, err := textfile.ReadBounded(name+"_cert.pem", textfile.MaxTextSize)
 	if err != nil {
 		return nil, fmt.Errorf("member certificate: %w", err)
@@ -40,11 +41,11 @@ func LoadVaultMember(name string, by client.Signer) (*Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	return withRecoveryKey(m, name)
+	return withRecoveryKey(m, name, files)
 }
 
-func withRecoveryKey(m *client.Member, name string) (*Member, error) {
-	text, err := textfile.ReadBounded(name+"_enc_privk.pem", textfile.MaxTextSize)
+func withRecoveryKey(m *client.Member, name string, files credential.Reader) (*Member, error) {
+	text, err := files.ReadKey(name + "_enc_privk.pem")
 	if err != nil {
 		return nil, fmt.Errorf("the recovery key: %w", err)
 	}

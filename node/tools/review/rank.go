@@ -35,7 +35,7 @@ var dangers = []string{
 	preview.OperatorStays, preview.AuthorityEnds, preview.Recovery, preview.RevokedKeyReturns,
 }
 
-var notes = []string{preview.LeaverCanRead, preview.PrimaryRemoved}
+var notes = []string{preview.LeaverCanRead, preview.PrimaryRemoved, preview.OlderKeysStay}
 
 // RankOf returns the rank that a review gave a warning, or else that of its code.
 func RankOf(w client.Warning) string {

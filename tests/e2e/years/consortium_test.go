@@ -33,6 +33,8 @@ type consortium struct {
 	expelled *orgs.Org
 	// needsAuthority says that former members were a majority, and could open the authority's key.
 	needsAuthority bool
+	// isPostQuantum says that the rule set_post_quantum is in force.
+	isPostQuantum bool
 	// trusted is the user's ca_cert.pem, or the service's certificate until there is one.
 	// formerAuthority is that file before the authority was replaced.
 	trusted, formerAuthority []byte
@@ -120,8 +122,12 @@ func (c *consortium) checkWell() {
 	if c.needsAuthority {
 		verdict = "set_certificate_authority"
 	}
+	texts := []string{verdict, alive, "needs no person", "nothing waits for you"}
+	if c.isPostQuantum {
+		texts = append(texts, "Post-quantum: entries from seqno")
+	}
 	for _, o := range c.members {
-		c.await(o, "concordat status", verdict, alive, "needs no person", "nothing waits for you")
+		c.await(o, "concordat status", texts...)
 		o.WaitFollowing()
 	}
 	if c.expelled != nil {
@@ -189,6 +195,8 @@ func (c *consortium) audit(powerCuts int) {
 	history := c.carol.Run("concordat ledger show node/ledger --governance --replay --output json " +
 		"--service-cert ca_cert.pem").Exits(0).Prints("upgrade removed").Out
 	fixture.Equal(c, strings.Count(history, `"kind":"approved_opening"`), powerCuts)
+	verified := c.carol.Run("concordat ledger verify node/ledger --service-cert ca_cert.pem").Exits(0).Out
+	fixture.Equal(c, strings.Contains(verified, "post-quantum from seqno"), c.isPostQuantum, verified)
 }
 
 func (c *consortium) copyFile(from, to string) {

@@ -20,10 +20,11 @@ func (c *consortium) found() {
 		o.UsesUp = o.NodeProgram == ""
 	}
 	page := manual.Read(c, "DEPLOY.md").Section(c, "## Found a service")
-	if c.alice.Program != "" { // an earlier release cannot close a service
-		page = page.Replace(" --closed ", " ")
+	if c.alice.Program != "" { // an earlier release cannot close a service, and has only RSA
+		page = page.Replace(" --closed ", " ", " --post-quantum\n", "\n")
 	}
 	c.commands = orgs.RunPage(c, c.members, page)
+	c.isPostQuantum = c.alice.Program == ""
 	c.trusted = fixture.File(c, c.alice.Path("ca_cert.pem"))
 	c.deployApp()
 }

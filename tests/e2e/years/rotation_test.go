@@ -101,9 +101,20 @@ func (c *consortium) renewUser(program *userProgram) {
 	c.await(c.carol, strings.ReplaceAll(read, "dave", "dave2"), "pay the rent", c.load.account)
 }
 
-func (c *consortium) rotateKeys(o, voter *orgs.Org) {
-	c.runSection("MEMBERS.md", "## Rotate your keys", "# bob", "# "+o.Name, "# carol", "# "+voter.Name)
+func (c *consortium) rotateKeys(o, voter *orgs.Org, oldNew ...string) {
+	c.runSection("MEMBERS.md", "## Rotate your keys",
+		append(oldNew, "# bob", "# "+o.Name, "# carol", "# "+voter.Name)...)
 	c.restart(o, o.Program)
+}
+
+// becomePostQuantum gives all members hybrid keys, and then passes the rule.
+func (c *consortium) becomePostQuantum() {
+	line := c.quote("MEMBERS.md", "concordat gov rotate --post-quantum --vote")
+	for i, o := range c.members {
+		c.rotateKeys(o, c.members[(i+1)%seats], "concordat gov rotate --vote", line)
+	}
+	c.runSection("MEMBERS.md", "## Keep the ledger secret from quantum computers")
+	c.isPostQuantum = true
 }
 
 // userProgram writes through the library, one call after the other. It reads the user's files anew

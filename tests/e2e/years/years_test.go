@@ -48,6 +48,8 @@ var (
 	wayBack   = event{"an upgrade, and back", (*consortium).upgradeAndGoBack, 1 + 2*seats}
 	upgrade   = event{"the upgrade again", (*consortium).upgradeAgain, seats + 1}
 	lostDisks = event{"all disks are lost", (*consortium).loseDisks, 3}
+	// Each organisation takes three commands for its keys, and the rule one.
+	postQuantum = event{"the ledger becomes post-quantum", (*consortium).becomePostQuantum, 3*seats + 1}
 )
 
 // Older services upgrade first, since their constitutions lack the actions of other events.
@@ -58,7 +60,7 @@ var lives = map[string][]event{
 	},
 	"0.5.0": {
 		{"three found it", (*consortium).foundWithFifth, noBudget},
-		wayBack, upgrade,
+		wayBack, upgrade, postQuantum,
 		admission, lostKeys, move, expulsion, rotation, lostDisks,
 	},
 	"0.4.0": {

@@ -153,6 +153,11 @@ func writeCharter(w io.Writer, c *founding.Charter, own string) {
 	if r.Closed {
 		line("strangers", "get no ledger files, snapshots, keyring or metrics")
 	}
+	if c.IsPostQuantum() {
+		line("secrecy", "post-quantum: only hybrid keys get secrets, and CCF and releases before 0.6.0 cannot recover the ledger")
+	} else if slices.ContainsFunc(c.Cards, founding.Card.IsHybrid) {
+		line("secrecy", "not post-quantum, since some cards were made without --post-quantum")
+	}
 	if c.Builtin != "" {
 		line("application", "%s, built in%s", c.Builtin, builtinDefaults[c.Builtin])
 	}

@@ -12,26 +12,32 @@ import (
 
 func (a app) memberCmd() *cobra.Command {
 	var signer cmdutil.SignerFlags
+	var isHybrid bool
 	c := &cobra.Command{
 		Use:   "member NAME",
 		Short: "Make an organisation's keys, and the card that it sends to the founder",
 		Long: "Writes into the working folder the member's key, its recovery key, its operator's key, a profile, and NAME.card.\n" +
 			"The card has the name and the three public keys, signed by the member. Only the card leaves the folder.\n" +
-			"Keys are never overwritten. For a member's key that exists, name --member-cert with --member-key or --signer.",
-		Example: "  concordat init member alice\n  concordat init member alice --member-cert alice_cert.pem --signer ./sign-in-vault",
+			"Keys are never overwritten. For a member's key that exists, name --member-cert with --member-key or --signer.\n\n" +
+			"If all founders use --post-quantum, the ledger stays secret also if RSA and elliptic curves are broken. Such a service\n" +
+			"admits only such cards. CCF and releases before 0.6.0 can verify its ledger, but not recover it.",
+		Example: "  concordat init member alice --post-quantum\n  concordat init member alice --member-cert alice_cert.pem --signer ./sign-in-vault",
 		Args:    cmdutil.ExactArgs(1, "the member's name"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.runMember(c, args[0], &signer)
+			return a.runMember(c, args[0], &signer, isHybrid)
 		},
 	}
 	c.Flags().StringVar(&signer.MemberCert, "member-cert", "", "existing certificate of the member")
 	c.Flags().StringVar(&signer.MemberKey, "member-key", "", "its private key")
 	c.Flags().StringVar(&signer.Program, "signer", "",
 		"instead of --member-key: program that signs with a key in a vault, as for `concordat gov`")
+	c.Flags().BoolVar(&isHybrid, "post-quantum", false,
+		"make a hybrid recovery key (ML-KEM-768 and X25519) in place of an RSA key")
 	return c
 }
 
-func (a app) runMember(c *cobra.Command, name string, signer *cmdutil.SignerFlags) error {
+func (a app) runMember(c *cobra.Command, name string, signer *cmdutil.SignerFlags,
+	isHybrid bool) error {
 	if err := founding.ValidateName(name); err != nil {
 		return cmdutil.UsageError(err)
 	}
@@ -46,7 +52,11 @@ func (a app) runMember(c *cobra.Command, name string, signer *cmdutil.SignerFlag
 		}
 		existing = &founding.ExistingKey{Member: m, File: signer.MemberKey, Signer: signer.Program}
 	}
-	f, err := founding.InitMember(c.Context(), ".", name, existing)
+	initMember := founding.InitMember
+	if isHybrid {
+		initMember = founding.InitHybridMember
+	}
+	f, err := initMember(c.Context(), ".", name, existing)
 	if err != nil {
 		return err
 	}

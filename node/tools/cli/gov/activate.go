@@ -63,7 +63,7 @@ func explainActivationError(ctx context.Context, service *client.Client, member 
 		if m.ID != member || m.EncryptionKey == "" {
 			continue
 		}
-		if _, bad := keys.ParseEncryptionPublicPEM([]byte(m.EncryptionKey)); bad != nil {
+		if _, bad := keys.ParseRecipientPEM([]byte(m.EncryptionKey)); bad != nil {
 			return &explainedError{"you cannot become active: no recovery share can be sealed for the encryption key you were voted in with, since " + bad.Error() +
 				". `concordat keygen --enc-key` makes one; then have the members vote for set_member again, with it or without any encryption key", err}
 		}

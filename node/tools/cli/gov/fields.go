@@ -58,7 +58,7 @@ func (r *fieldReader) readPublicPEM(f *action.Field, name string) (string, error
 	if b, err = r.service.Credentials.ParsePublicKey(name, b); err != nil {
 		return "", err
 	}
-	if _, err = keys.ParseEncryptionPublicPEM(b); err != nil {
+	if _, err = keys.ParseRecipientPEM(b); err != nil {
 		return "", fmt.Errorf("%s: %w", name, err)
 	}
 	return string(b), nil

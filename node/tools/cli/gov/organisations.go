@@ -27,10 +27,11 @@ import (
 // eventCommand submits the one proposal for an event in the life of a consortium.
 type eventCommand struct {
 	app
-	flags   proposeFlags
-	terms   consortium.Terms
-	newKeys string // the folder of a rotation
-	former  bool   // record those who left
+	flags    proposeFlags
+	terms    consortium.Terms
+	newKeys  string // the folder of a rotation
+	isHybrid bool   // its recovery key is to be hybrid
+	former   bool   // record those who left
 }
 
 // complete gives a command the flags of a proposal, and a connection for run.

@@ -36,6 +36,8 @@ func (a app) rotateCmd() *cobra.Command {
 		Args:    cmdutil.ExactArgs(0, "no arguments"),
 	}
 	c.Flags().StringVar(&e.newKeys, "new-keys", founding.NextKeysDir, newKeysUsage)
+	c.Flags().BoolVar(&e.isHybrid, "post-quantum", false,
+		"make a hybrid recovery key; without this flag the new key is of the same kind as the present one")
 	return e.complete(c, e.rotate)
 }
 
@@ -47,6 +49,9 @@ func (e *eventCommand) rotate(ctx context.Context, service *client.Client, _ []s
 	next, err := e.openOrMakeKeys(ctx, own)
 	if err != nil {
 		return err
+	}
+	if (e.isHybrid || own.Card.IsHybrid()) && !next.Card.IsHybrid() {
+		return cmdutil.Usagef("the recovery key in %s is not hybrid: move that folder away, or make its keys with `concordat init member --post-quantum`", e.newKeys)
 	}
 	text, err := consortium.Rotate(ctx, service, own.Card.MemberID(), next.Card)
 	if err != nil {
@@ -75,6 +80,8 @@ func (e *eventCommand) openOrMakeKeys(ctx context.Context,
 	case own.Profile.Signer != "":
 		return nil, cmdutil.Usagef("your member's key is in a vault: make the next one there, and first run `concordat init member %s --member-cert FILE --signer PROGRAM` in the folder %s",
 			own.Card.Name, e.newKeys)
+	case e.isHybrid || own.Card.IsHybrid():
+		return founding.InitHybridMember(ctx, e.newKeys, own.Card.Name, nil)
 	}
 	return founding.InitMember(ctx, e.newKeys, own.Card.Name, nil)
 }

@@ -16,6 +16,7 @@ import (
 
 	"concordat/ledger/keys"
 	"concordat/node/client"
+	"concordat/node/client/credential"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/recoveryplan"
 )
@@ -46,7 +47,7 @@ func (a app) rehearseCmd() *cobra.Command {
 			"  concordat recover rehearse backup --service-cert service_cert.pem --member alice --member bob --output json",
 		Args: cmdutil.ExactArgs(1, "the folder of the copy"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.runRehearsal(c.Context(), &f, args[0])
+			return a.runRehearsal(c.Context(), &f, cmdutil.CredentialReader(c), args[0])
 		},
 	}
 	f.addFlags(c)
@@ -59,7 +60,8 @@ func (a app) rehearseCmd() *cobra.Command {
 	return c
 }
 
-func (a app) runRehearsal(ctx context.Context, f *rehearseFlags, dir string) error {
+func (a app) runRehearsal(ctx context.Context, f *rehearseFlags, files credential.Reader,
+	dir string) error {
 	if ctx == nil {
 		ctx = context.Background()
 	}
@@ -75,7 +77,7 @@ func (a app) runRehearsal(ctx context.Context, f *rehearseFlags, dir string) err
 		}
 	}
 	for _, name := range f.members {
-		m, err := f.loadMember(name)
+		m, err := f.loadMember(name, files)
 		if err != nil {
 			return fmt.Errorf("--member %s: %w", name, err)
 		}
@@ -116,7 +118,8 @@ func (a app) runRehearsal(ctx context.Context, f *rehearseFlags, dir string) err
 }
 
 // loadMember loads a member, with the signer that has its name, or else with one that has none.
-func (f *rehearseFlags) loadMember(name string) (*recoveryplan.Member, error) {
+func (f *rehearseFlags) loadMember(name string,
+	files credential.Reader) (*recoveryplan.Member, error) {
 	program := ""
 	for _, signer := range f.signers {
 		switch member, own, named := strings.Cut(signer, "="); {
@@ -129,13 +132,13 @@ func (f *rehearseFlags) loadMember(name string) (*recoveryplan.Member, error) {
 		}
 	}
 	if program == "" {
-		return recoveryplan.LoadMember(name)
+		return recoveryplan.LoadMember(name, files)
 	}
 	sign, err := cmdutil.NewProgramSigner(program)
 	if err != nil {
 		return nil, err
 	}
-	return recoveryplan.LoadVaultMember(name, sign)
+	return recoveryplan.LoadVaultMember(name, sign, files)
 }
 
 // withMembersAsReaders is for the copy of a closed service, whose sandbox is closed too.

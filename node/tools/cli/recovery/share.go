@@ -53,8 +53,8 @@ func (a app) submitShareCmd() *cobra.Command {
 			"A service that does not prove that it continues the ledger as your follower verified it gets no share. The refusal\n" +
 			"names the missing transactions; --accept-loss gives them up. Nor does one get a share while the earlier service has a\n" +
 			"primary; --accept-fork overrides that.\n\n" +
-			"If the recovery key cannot leave its vault, open the share there (RSA-OAEP with SHA-256), and name the result with\n" +
-			"--share. If the signing key cannot, name a program that signs with --signer: it sees only a digest.\n\n" +
+			"If the recovery key cannot leave its vault, open the share there (RSA-OAEP with SHA-256, or HPKE for a hybrid key),\n" +
+			"and name the result with --share. If the signing key cannot, name a program with --signer: it sees only a digest.\n\n" +
 			"--dry-run opens the share and submits nothing. It works at any time, and shows whether this is the right recovery key.\n" +
 			"Exit code 3: the service takes no shares now. Exit code 4: the share does not fit, or the service failed a check.",
 		Example: "  concordat recover submit-share --member-cert alice_cert.pem --member-key alice_privk.pem --recovery-key alice_enc_privk.pem\n" +
@@ -244,9 +244,13 @@ func (a app) decryptShare(f *shareFlags, sealed []byte, id string) ([]byte, erro
 	if err != nil {
 		return nil, fmt.Errorf("the recovery key: %w", err)
 	}
-	plain, err := key.Decrypt(sealed)
+	plain, err := key.Open(keys.ShareFor(id), sealed)
 	if err != nil {
-		return nil, cmdutil.Refused(fmt.Errorf("%s does not open the share of member %s: name the private part of the encryption key that the service has of this member", f.recoveryKey, cmdutil.ShortID(id)))
+		cause := ""
+		if !errors.Is(err, keys.ErrDecrypt) { // which has no details
+			cause = " (" + err.Error() + ")"
+		}
+		return nil, cmdutil.Refused(fmt.Errorf("%s does not open the share of member %s%s: name the private part of the encryption key that the service has of this member", f.recoveryKey, cmdutil.ShortID(id), cause))
 	}
 	return plain, validateShareSize(plain)
 }
@@ -355,6 +359,9 @@ func verifySecretHolders(ctx context.Context, service *client.Client,
 
 // explainSubmitError turns the refusals of a service into advice for a member.
 func explainSubmitError(err error) error {
+	if errors.Is(err, client.ErrNotPostQuantum) {
+		return cmdutil.Refused(err)
+	}
 	var s *client.ServiceError
 	if !errors.As(err, &s) {
 		return err

@@ -1,0 +1,165 @@
+//go:build integration
+
+package recovery
+
+import (
+	"crypto/tls"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"concordat/ledger"
+	"concordat/ledger/keys"
+	"concordat/node/client"
+	"concordat/tests/e2e/recovery/drill"
+	"concordat/tests/fixture"
+	"concordat/tests/revision"
+	"concordat/tests/service"
+)
+
+func hybridMember(t *testing.T, role string) *drill.Member {
+	m := drill.NewMembers(t, role)[0]
+	m.Encryption = fixture.Must(keys.GenerateHybridKey())(t)
+	m.EncryptionPEM = fixture.Must(m.Encryption.PEM())(t)
+	m.EncryptionPublic = fixture.Must(m.Encryption.PublicPEM())(t)
+	return m
+}
+
+func admission(m *drill.Member) drill.Action {
+	return drill.Action{Name: "set_member", Args: map[string]any{
+		"cert": string(m.Cert), "encryption_pub_key": string(m.EncryptionPublic), "recovery_role": m.Role,
+	}}
+}
+
+func admit(s *drill.Service, via *drill.Node, m *drill.Member) {
+	s.Helper()
+	s.Pass(via, admission(m))
+	s.Members = append(s.Members, m)
+	s.Activate(via)
+}
+
+// liveAndRecover goes through a join, a rekey and a recovery, with writes between them.
+func liveAndRecover(s *drill.Service, n *drill.Node) *drill.Node {
+	s.Helper()
+	s.WriteValues(n, 3)
+	s.Add(n, drill.NodeFiles{})
+	s.Pass(n, drill.Action{Name: "trigger_ledger_rekey"}, drill.Action{Name: "trigger_snapshot"})
+	s.WriteValues(n, 3)
+	s.KillAll()
+	n = s.Recover(drill.NodeFiles{Ledger: n.Files().Ledger})
+	s.Add(n, drill.NodeFiles{})
+	s.Reopen(n, s.Members[:2]...)
+	s.WriteValues(n, 3)
+	readEverywhere(s)
+	return n
+}
+
+func patientElections(config map[string]any) {
+	config["consensus"] = map[string]any{"message_timeout": "150ms", "election_timeout": "10s"}
+}
+
+func fetchPostQuantumFrom(t *testing.T, n *drill.Node) ledger.Seqno {
+	var info client.ServiceInfo
+	fixture.Check(t, n.Get("/gov/service/info?api-version=2024-07-01", &info))
+	return info.PostQuantumFrom
+}
+
+// The two services differ only in the vote. Both have members with hybrid keys by then.
+func TestAThiefWhoBreaksRSA(t *testing.T) {
+	for _, votes := range []bool{false, true} {
+		t.Run(fmt.Sprint("rule=", votes), func(t *testing.T) {
+			s := newConsortium(t, 2, "", "")
+			s.Adjust = patientElections
+			n := openService(s, 1)
+			s.WriteValues(n, 3)
+			former := slices.Clone(s.Members)
+			admit(s, n, hybridMember(t, "Participant"))
+			admit(s, n, hybridMember(t, "Participant"))
+			for _, m := range former {
+				s.Pass(n, drill.Action{Name: "remove_member", Args: map[string]any{"member_id": m.ID}})
+			}
+			s.Members = s.Members[len(former):]
+			if votes {
+				s.Pass(n, drill.Action{Name: "set_post_quantum"})
+			}
+			from := fetchPostQuantumFrom(t, n)
+			admit(s, n, hybridMember(t, "Owner"))
+			n = liveAndRecover(s, liveAndRecover(s, n))
+			fixture.Equal(t, fetchPostQuantumFrom(t, n), from)
+			s.KillAll()
+
+			th := newThief(t, s)
+			opened, closed := th.attack()
+			fixture.Equal(t, len(th.rsaKeys), len(former)+len(s.Nodes), "keys that he has")
+			_, verified := service.Run(t, "ledger", "verify", n.Files().Ledger,
+				"--service-cert", s.CertFile())
+			fixture.Equal(t, strings.Contains(verified, fmt.Sprint("post-quantum from seqno ", from, " on")),
+				votes, verified)
+			if len(opened) == 0 || votes != (len(closed) > 0) ||
+				votes && (slices.Max(opened) >= from || slices.Min(closed) < from) {
+				t.Errorf("protected from %d: he opens %v, and not %v", from, opened, closed)
+			}
+		})
+	}
+}
+
+func negotiatedGroup(t *testing.T, n *drill.Node) tls.CurveID {
+	address := strings.TrimPrefix(fixture.Must(n.URL())(t), "https://")
+	conn := fixture.Must(tls.Dial("tcp", address, &tls.Config{InsecureSkipVerify: true}))(t)
+	defer conn.Close()
+	return conn.ConnectionState().CurveID
+}
+
+func TestNoHostOrEarlierReleaseBreaksTheRule(t *testing.T) {
+	today := service.Binary(t)
+	earlier := fixture.Must(revision.Build(fixture.Root(t), revision.Fifth, "./node/cmd/concordat"))(t)
+	members := []*drill.Member{hybridMember(t, ""), hybridMember(t, "")}
+	members[1].Name = "member1"
+	s := drill.New(t, today, t.TempDir(), members)
+	s.Threshold, s.Adjust = 2, func(config map[string]any) {
+		for _, i := range service.Interfaces(config) {
+			i.(map[string]any)["hybrid_key_exchange"] = false
+		}
+	}
+	first := openService(s, 1)
+	fixture.Equal(t, fetchPostQuantumFrom(t, first), 1)
+	fixture.Equal(t, negotiatedGroup(t, first), tls.X25519MLKEM768)
+	first.WaitLog("hybrid_key_exchange is false, which has no effect")
+	fixture.Fails(t, s.TryPass(first, admission(drill.NewMembers(t, "Participant")[0])),
+		"must be a hybrid key")
+	s.WriteValues(first, 3)
+
+	s.Binary = earlier
+	joiner := s.Start(map[string]any{
+		"type": "Join", "service_certificate_file": s.CertFile(), "join": map[string]any{
+			"target_rpc_address": strings.TrimPrefix(fixture.Must(first.URL())(t), "https://"),
+		},
+	}, drill.NodeFiles{})
+	fixture.Contains(t, joiner.WaitFailure(), "only to hybrid keys")
+	s.KillAll()
+
+	// 0.5.0 verifies the ledger and begins a recovery, but gets no share.
+	for _, command := range [][]string{{"verify"}, {"show", "--governance", "--replay"}} {
+		args := append([]string{"ledger"}, command...)
+		out, err := exec.Command(earlier,
+			append(args, first.Files().Ledger, "--service-cert", s.CertFile())...).CombinedOutput()
+		fixture.NoError(t, err, string(out))
+	}
+	old := s.Recover(first.Files())
+	s.VoteToOpen(old)
+	share := fixture.Must(members[0].Share(old))(t)
+	fixture.Fails(t, fixture.Err(members[0].Submit(old, share)), client.ErrNotPostQuantum)
+	s.Abort()
+
+	s.Binary = today
+	n := s.Recover(first.Files())
+	s.Reopen(n, members...)
+	s.CheckLatestValues(n)
+	s.KillAll()
+	opened, closed := newThief(t, s).attack()
+	if len(opened) > 0 || len(closed) == 0 {
+		t.Errorf("he opens %v, and not %v", opened, closed)
+	}
+}
