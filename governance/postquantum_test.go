@@ -36,21 +36,21 @@ func (w *world) giveHybridKeys(names ...string) {
 }
 
 // upgradeFirstNode adds a hybrid key to the node's RSA key.
-func (w *world) upgradeFirstNode() {
+func (w *world) upgradeFirstNode() *keys.EncryptionKey {
 	key := fixture.Must(keys.GenerateHybridKey())(w.t)
-	w.engine.Node.Rekeys.NodeID, w.engine.Node.Rekeys.Key = firstNode, key
 	w.put(func(tx *kv.Tx) {
 		row, _, _ := tables.Nodes.Get(tx, firstNode)
 		row.EncryptionPubKey += string(fixture.Must(key.PublicPEM())(w.t))
 		fixture.Check(w.t, tables.Nodes.Put(tx, firstNode, row))
 	})
+	return key
 }
 
 func readyForRule(t *testing.T) *world {
 	w := openThree(t, 2).ruledBy(constitution.Development() + store + `actions.set("clear",
 		new Action(() => {}, () => ccf.kv["public:ccf.gov.concordat.post_quantum"].clear()));`)
 	w.giveHybridKeys("alice", "bob", "carol")
-	w.upgradeFirstNode()
+	w.engine.Node.Rekeys.NodeID, w.engine.Node.Rekeys.Key = firstNode, w.upgradeFirstNode()
 	return w
 }
 

@@ -245,9 +245,9 @@ func (e *Engine) SubmitShare(tx *kv.Tx, req *auth.Request, pathID string) (*Subm
 		return nil, newRefusal(AuthorizationFailed, "Member %s was dealt no recovery share.",
 			formatMemberID(req.MemberID))
 	}
-	var body submittedShare
-	if err := jsondoc.Unmarshal(req.Payload, &body); err != nil {
-		return nil, newRefusal(InvalidInput, "%v", err)
+	body, err := parseShare(req.Payload)
+	if err != nil {
+		return nil, err
 	}
 	plain, err := e.Node.openSubmission(tx, req.MemberID, body)
 	if err != nil {
@@ -348,6 +348,13 @@ func (e *Engine) startRecovery(tx *kv.Tx, submitted [][]byte, threshold int) err
 type submittedShare struct {
 	Share  []byte            `json:"share,omitempty"`
 	Sealed map[string][]byte `json:"sealedShares,omitempty"`
+}
+
+func parseShare(payload []byte) (body submittedShare, err error) {
+	if err := jsondoc.Unmarshal(payload, &body); err != nil {
+		return body, newRefusal(InvalidInput, "%v", err)
+	}
+	return body, nil
 }
 
 // CheckPathMember checks that the member named by a path is the signer.

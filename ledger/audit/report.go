@@ -157,7 +157,8 @@ type Report struct {
 	PrivateEntries uint64         // entries with a private domain, among those opened
 
 	// PostQuantumFrom is the first seqno from which this ledger has no secret under RSA or a curve
-	// alone, by the rule set_post_quantum. It is 0 if there is none, or the rule's entry is missing.
+	// alone, by the rule set_post_quantum. It is 0 if there is none, or the rule's entry is
+	// missing.
 	PostQuantumFrom ledger.Seqno
 
 	SignedBy Voucher // who vouches for LastSigned, and so for the ledger up to there

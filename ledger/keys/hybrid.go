@@ -1,5 +1,5 @@
-// hybrid.go has the encryption keys that outlast RSA and elliptic curves: X-Wing, which is ML-KEM-768
-// with X25519, under HPKE (RFC 9180). docs/spec/post-quantum.md has the formats.
+// hybrid.go has the encryption keys that outlast RSA and elliptic curves: X-Wing, which is
+// ML-KEM-768 with X25519, under HPKE (RFC 9180). docs/spec/post-quantum.md has the formats.
 
 package keys
 

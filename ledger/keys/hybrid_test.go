@@ -31,11 +31,13 @@ func TestAHybridCiphertextOpensForOnePurpose(t *testing.T) {
 		fixture.Fails(t, fixture.Err(key.Open(other, relabelled)), "damaged")
 	}
 	fixture.Fails(t, fixture.Err(key.Decrypt(sealFor(t, key, SecretFor("aa")))), "another holder")
-	fixture.Fails(t, fixture.Err(fixture.Must(GenerateHybridKey())(t).Open(own, sealed)), "another key")
+	stranger := fixture.Must(GenerateHybridKey())(t)
+	fixture.Fails(t, fixture.Err(stranger.Open(own, sealed)), "another key")
 	for i := 0; i < len(sealed); i += 7 {
 		flipped := slices.Clone(sealed)
 		flipped[i] ^= 1
-		if fixture.Err(key.Open(own, flipped)) == nil || fixture.Err(key.Open(own, sealed[:i])) == nil {
+		if fixture.Err(key.Open(own, flipped)) == nil ||
+			fixture.Err(key.Open(own, sealed[:i])) == nil {
 			t.Errorf("it opens with damage or an end at byte %d", i)
 		}
 	}

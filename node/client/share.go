@@ -40,8 +40,8 @@ type EncryptedShare struct {
 	Share []byte `json:"encryptedShare"`
 	// Commitments serve to check a verifiable share. They are nil with CCF's shares.
 	Commitments []byte `json:"commitments"`
-	// NodeKeys are the encryption keys of the trusted nodes, by their ids. Only a share for a hybrid
-	// key comes with them.
+	// NodeKeys are the encryption keys of the trusted nodes, by their ids. Only a share for a
+	// hybrid key comes with them.
 	NodeKeys map[string]string `json:"nodeKeys,omitempty"`
 }
 

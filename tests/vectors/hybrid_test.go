@@ -47,7 +47,8 @@ func makeHybridVectors(t *testing.T) hybridVectors {
 		})
 	}
 	seal := func(name string, p keys.Purpose, plain []byte) []byte {
-		sealed := fixture.Must(fixture.Must(keys.ParseRecipientPEM(public))(t).Seal(rand.Reader, p, plain))(t)
+		recipient := fixture.Must(keys.ParseRecipientPEM(public))(t)
+		sealed := fixture.Must(recipient.Seal(rand.Reader, p, plain))(t)
 		add(name, p, sealed, plain)
 		return sealed
 	}
@@ -78,7 +79,8 @@ func keyBySpecification(t *testing.T, label, text string) []byte {
 }
 
 // openBySpecification has only circl and the numbers of docs/spec/post-quantum.md.
-func openBySpecification(t *testing.T, v hybridVectors, purpose string, sealed []byte) ([]byte, error) {
+func openBySpecification(t *testing.T, v hybridVectors, purpose string,
+	sealed []byte) ([]byte, error) {
 	const kem, kdf, aead, encapsulatedSize = hpke.KEM(0x647a), 0x0001, 0x0002, 1120
 	key := fixture.Must(kem.Scheme().UnmarshalBinaryPrivateKey(
 		keyBySpecification(t, "PRIVATE KEY", v.PrivateKey)))(t)
@@ -101,7 +103,8 @@ func openBySpecification(t *testing.T, v hybridVectors, purpose string, sealed [
 func TestHybridCiphertexts(t *testing.T) {
 	fresh := makeHybridVectors(t)
 	if *update {
-		fixture.Write(t, hybridFile, append(fixture.Must(json.MarshalIndent(fresh, "", " "))(t), '\n'))
+		text := fixture.Must(json.MarshalIndent(fresh, "", " "))(t)
+		fixture.Write(t, hybridFile, append(text, '\n'))
 	}
 	var stored hybridVectors
 	fixture.Decode(t, fixture.File(t, hybridFile), &stored)

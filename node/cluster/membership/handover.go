@@ -82,8 +82,8 @@ func (o *keyOffer) verifyKey(cert *x509.Certificate) (hpke.PublicKey, error) {
 	return key, nil
 }
 
-// checkPostQuantum refuses, under the rule set_post_quantum, a node that would get secrets under RSA
-// or a curve alone: in the response, or by a later rekey.
+// checkPostQuantum refuses, under the rule set_post_quantum, a node that would get secrets under
+// RSA or a curve alone: in the response, or by a later rekey.
 func (r *Request) checkPostQuantum(tx *kv.Tx) error {
 	if !tx.Map(tables.PostQuantumTable).Has(tables.Z8) {
 		return nil

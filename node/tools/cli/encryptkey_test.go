@@ -25,7 +25,8 @@ func TestAKeyGetsAPassphrase(t *testing.T) {
 		key := filepath.Join(dir, name)
 		args := []string{"encrypt-key", key, key + ".copy", "--passphrase-file", phrases}
 		runCLI(t, args...).Exits(exitOK)
-		fixture.SlicesEqual(t, fixture.Must(with("open sesame").ReadKey(key+".copy"))(t), fixture.File(t, key))
+		fixture.SlicesEqual(t, fixture.Must(with("open sesame").ReadKey(key+".copy"))(t),
+			fixture.File(t, key))
 		fixture.Fails(t, fixture.Err(with("other").ReadKey(key+".copy")), "does not open it")
 		runCLI(t, args...).Fails().PrintsStderr("never overwritten")
 	}

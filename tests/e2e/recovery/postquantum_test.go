@@ -87,6 +87,8 @@ func TestAThiefWhoBreaksRSA(t *testing.T) {
 			from := fetchPostQuantumFrom(t, n)
 			admit(s, n, hybridMember(t, "Owner"))
 			n = liveAndRecover(s, liveAndRecover(s, n))
+			// Until a rekey, the secret of a recovered service is dealt to members only.
+			s.Pass(n, drill.Action{Name: "trigger_ledger_rekey"})
 			fixture.Equal(t, fetchPostQuantumFrom(t, n), from)
 			s.KillAll()
 

@@ -46,7 +46,8 @@ var base64Text = regexp.MustCompile(`[A-Za-z0-9+/]{40,}={0,2}`)
 
 func newThief(t *testing.T, s *drill.Service) *thief {
 	th := &thief{
-		t: t, blobs: map[string]bool{}, rsaKeys: map[string]*rsa.PrivateKey{}, known: map[string]bool{},
+		t: t, blobs: map[string]bool{}, rsaKeys: map[string]*rsa.PrivateKey{},
+		known: map[string]bool{},
 	}
 	fixture.Check(t, filepath.WalkDir(s.Dir, func(path string, e fs.DirEntry, err error) error {
 		if err == nil && e.Type().IsRegular() {
