@@ -106,7 +106,9 @@ func (s *secretState) toPoint() pointSecrets {
 }
 
 func (p *pointSecrets) toState() secretState {
-	s := secretState{starts: slices.Clone(p.Known), threshold: p.Threshold, protection: p.Protection}
+	s := secretState{
+		starts: slices.Clone(p.Known), threshold: p.Threshold, protection: p.Protection,
+	}
 	for _, row := range p.Rows {
 		at := historicalLink{seqno: row.Seqno, start: row.Start, sealed: row.Sealed}
 		at.Previous = &olderSecret{Version: row.Older}

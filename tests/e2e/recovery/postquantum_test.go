@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -141,6 +142,10 @@ func TestNoHostOrEarlierReleaseBreaksTheRule(t *testing.T) {
 	}, drill.NodeFiles{})
 	fixture.Contains(t, joiner.WaitFailure(), "only to hybrid keys")
 	s.KillAll()
+	opened, closed := newThief(t, s).attack()
+	if len(opened) > 0 || len(closed) == 0 {
+		t.Errorf("he opens %v, and not %v", opened, closed)
+	}
 
 	// 0.5.0 verifies the ledger and begins a recovery, but gets no share.
 	for _, command := range [][]string{{"verify"}, {"show", "--governance", "--replay"}} {
@@ -159,9 +164,52 @@ func TestNoHostOrEarlierReleaseBreaksTheRule(t *testing.T) {
 	n := s.Recover(first.Files())
 	s.Reopen(n, members...)
 	s.CheckLatestValues(n)
-	s.KillAll()
-	opened, closed := newThief(t, s).attack()
-	if len(opened) > 0 || len(closed) == 0 {
-		t.Errorf("he opens %v, and not %v", opened, closed)
+}
+
+func TestCommandsTakeAHybridKeyWithAPassphrase(t *testing.T) {
+	m := hybridMember(t, "")
+	s := drill.New(t, service.Binary(t), t.TempDir(), []*drill.Member{m})
+	dead := killedService(s, 3)
+	prefix, phrase := s.File(m.Name), fixture.Save(t, "phrase", "open sesame\n")
+	key := prefix + "_enc_privk.pem"
+	run := func(wantCode int, want string, args ...string) {
+		t.Helper()
+		code, out := service.Run(t, append(args, "--passphrase-file", phrase)...)
+		fixture.Equal(t, code, wantCode, out)
+		fixture.Contains(t, out, want)
 	}
+	fixture.Write(t, prefix+"_privk.pem", m.Key)
+	run(0, "wrote", "encrypt-key", fixture.Save(t, "plain.pem", m.EncryptionPEM), key)
+
+	verify := []string{"ledger", "verify", dead.Files().Ledger, "--service-cert", s.CertFile()}
+	_, out := service.Run(t, append(verify, "--recovery-key", key, "--passphrase-file", phrase,
+		"--output", "json")...)
+	var audited struct {
+		Opened int `json:"private_entries_opened"`
+		From   int `json:"post_quantum_from"`
+	}
+	fixture.Decode(t, []byte(out), &audited)
+	fixture.Equal(t, audited.Opened > 0 && audited.From == 1, true, out)
+	report := s.File("report.html")
+	run(0, "post-quantum from seqno 1 on", append(verify, "--allow", "virtual", "--report", report)...)
+	fixture.Contains(t, fixture.File(t, report), "Post-quantum secrecy", "from seqno 1 on")
+
+	backup := t.TempDir()
+	dead.CopyLedger(filepath.Join(backup, "ledger"))
+	run(0, "", "recover", "rehearse", backup, "--service-cert", s.CertFile(), "--member", prefix)
+
+	n := s.Recover(dead.Files())
+	s.VoteToOpen(n)
+	submit := []string{
+		"recover", "submit-share", "--url", fixture.Must(n.URL())(t), "--service-cert", s.CertFile(),
+		"--member-cert", prefix + "_cert.pem", "--member-key", prefix + "_privk.pem", "--recovery-key",
+	}
+	const refused = 4
+	run(refused, "sealed for another key",
+		append(submit, fixture.Save(t, "other.pem", hybridMember(t, "").EncryptionPEM))...)
+	run(refused, "this is an RSA key",
+		append(submit, fixture.Save(t, "rsa.pem", drill.NewMembers(t, "")[0].EncryptionPEM))...)
+	run(0, "no more shares are needed", append(submit, key)...)
+	s.WaitOpen()
+	s.CheckLatestValues(n)
 }

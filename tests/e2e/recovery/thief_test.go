@@ -115,7 +115,8 @@ func (th *thief) usePrivateKeys() {
 		if keys.IsHybridCiphertext(blob) {
 			end := bytes.IndexByte(blob, '\n') + 1
 			for _, key := range th.halves {
-				th.learn(hpke.Open(key, hpke.HKDFSHA256(), hpke.AES256GCM(), blob[:end], blob[end:]))
+				th.learn(hpke.Open(key, hpke.HKDFSHA256(), hpke.AES256GCM(), blob[:end],
+					blob[end:]))
 			}
 		}
 	}
