@@ -42,6 +42,7 @@ func TestUseFollowsFromTheTables(t *testing.T) {
 		{tables.OrgNamingTable, tables.NamingBySubject, ""},
 		{tables.OrgNamingTable, tables.NamingByAlternativeName, "alternative_names"},
 		{tables.ClosedServiceTable, `{}`, "closed_service"},
+		{tables.PostQuantumTable, `{}`, "post_quantum"},
 		{tables.UsersAccounts, `id`, "renew_user"},
 	} {
 		tx := begin(t)

@@ -9,6 +9,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger/base/jsondoc"
+	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 )
 
@@ -75,6 +76,8 @@ var all = []Feature{
 	{"concordat.paddedJson", "0.6.0", rowContains(tables.ModulesTable, "concordat.paddedJson")},
 	{"closed_service", "0.6.0", hasRows(tables.ClosedServiceTable)},
 	{AlternativeNames, "0.6.0", rowContains(tables.OrgNamingTable, tables.NamingByAlternativeName)},
+	{"hybrid_keys", "0.6.0", anyRow(tables.MembersEncryption, keys.IsHybridPEM)},
+	{"post_quantum", "0.6.0", hasRows(tables.PostQuantumTable)},
 }
 
 // Used returns the names of the features that a state uses.

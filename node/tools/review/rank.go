@@ -36,7 +36,7 @@ var dangers = []string{
 	preview.OperatorKeyInUse,
 }
 
-var notes = []string{preview.LeaverCanRead, preview.PrimaryRemoved}
+var notes = []string{preview.LeaverCanRead, preview.PrimaryRemoved, preview.OlderKeysStay}
 
 // RankOf returns the rank that a review gave a warning, or else that of its code.
 func RankOf(w client.Warning) string {
