@@ -49,7 +49,8 @@ COMPUTING  := mutations-virtual spin lint-modules lint-scripts onnx-bits vuln fu
               machine-firmware
 ALONE      := race-rest mutations-timed floods engine hours
 LANE_1     := browser deploy systemd machine
-LANE_2     := node-size compat race-service models interop openapi npm clients libraries onnx oracle alerts
+LANE_2     := node-size compat race-service models interop openapi npm clients libraries onnx oracle alerts \
+              kubernetes
 
 # CI may lack the time for the last stages, so it derives TURN from the commit. TURN chooses the
 # first of the three groups, and what is left of it chooses the first stage of each list.
@@ -64,7 +65,7 @@ REST       = build $(foreach n,$(call rotate,$(TURN),1 2 3),$(GROUP_$(n)) --wait
 # One test of these compiles for six systems, builds firmware, installs packages, or boots machines
 # in emulation. They have only their own time limits, and not the five minutes after which
 # tests/run/stages takes a test as hanging.
-deploy systemd machine machine-firmware onnx-cases: export HANG_TIMEOUT = 0
+deploy systemd kubernetes machine machine-firmware onnx-cases: export HANG_TIMEOUT = 0
 
 # The linters spend much of their time on garbage collection.
 lint lint-modules: export GOGC = 400
@@ -415,6 +416,9 @@ deploy: build ## packages, image and chart, tested with the tools that install t
 
 systemd: build ## the package's units under a real systemd, in containers: install, found, kill, reboot, upgrade (needs root)
 	@bash tests/run/systemd
+
+kubernetes: build ## the chart under a real kubelet, by its manual: found, drain, upgrade, lose pods and volumes, recover (needs root)
+	@bash tests/run/kubernetes
 
 generate: need-go ## regenerate what is generated
 	$(GO) generate ./...

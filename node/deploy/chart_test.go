@@ -12,17 +12,22 @@ import (
 	"strings"
 	"testing"
 
+	"concordat/tests/fixture"
 	"concordat/tests/revision"
 )
 
-// TestChart runs the lines of docs/KUBERNETES.md, and those that must not end a service.
+// TestChart checks what Kubernetes makes of the chart's values, with no kubelet: tests/kubernetes
+// has one. Most of these tests have the values and lines of 0.5.0, and try those that must not end
+// such a release's service.
 func TestChart(t *testing.T) {
 	c := startCluster(t)
 	for name, test := range map[string]func(*release){
 		"rollout": testRollout, "helm": testHelmLines, "scale": testScale, "drain": testDrain,
 		"machines": testMachines, "values": testValues, "platforms": testPlatforms,
-		"released": testReleasedChart, "nodes": testNodes, "shared": testSharedMachine,
+		"released": testReleasedChart, "shared": testSharedMachine,
 		"quotes": testQuoteValues, "folder": testExistingFolder,
+		"usual": testUsualValues, "refusals": testRefusals, "published": testPublishedPods,
+		"enclave": testEnclavePod,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -108,7 +113,7 @@ func testScale(r *release) {
 	r.do(upgrade + "--set replicas=5")
 	r.runPods(5)
 	r.keepsPods("helm rollback ledger 1 --namespace ledger", quorumAway)
-	r.do(r.manual("Scale up or down")[0])
+	r.do(manualSection(r.t, "spec/chart.md", "### Scale up or down")[0])
 	r.runPods(3)
 }
 
@@ -301,4 +306,37 @@ func testReleasedChart(r *release) {
 			r.t.Errorf("%s has %v", p.Metadata.Name, files)
 		}
 	}
+}
+
+// testExistingFolder checks that the only pod runs the folder on its volume, on each platform.
+func testExistingFolder(r *release) {
+	install := strings.TrimSpace(r.manual("Run a founded node")[0])
+	r.refuse(install+" --set replicas=3", "set replicas=1")
+	r.do(install)
+	if got := r.get("service/ledger-0", "{..port}") + " " +
+		r.get("networkpolicy/ledger", "{.spec.ingress[1]}"); got !=
+		`8000 9000 {"ports":[{"port":"node","protocol":"TCP"}]}` {
+		r.t.Errorf("other organisations' nodes must reach both ports: %s", got)
+	}
+	for _, values := range []string{"", "values-snp.yaml", "values-sgx.yaml"} {
+		if values != "" {
+			r.do(upgrade + "--values node/deploy/chart/" + values)
+		}
+		if got := r.get("statefulset/ledger", "{..workingDir} {..mountPath} {..args}"); got !=
+			`/data /data/node /tmp ["node","--config=node/config.json"]` {
+			r.t.Errorf("%s: the folders and arguments are %s", values, got)
+		}
+	}
+}
+
+// testPublishedPods checks that nodes outside the cluster can learn a pod's address, and reach it.
+func testPublishedPods(r *release) {
+	r.install()
+	r.refuse(upgrade+"--set external.publish=true", "needs external.domain")
+	r.do(upgrade + "--set external.publish=true,external.domain=example.com")
+	fixture.Contains(r.t, r.get("statefulset/ledger", "{..args}"),
+		"main.published_address=$(POD_NAME).example.com:8000",
+		"interface.published_address=$(POD_NAME).example.com:8001")
+	fixture.Equal(r.t, r.get("service/ledger-2", "{..port}"), "8000 8001")
+	fixture.Equal(r.t, r.get("networkpolicy/ledger", "{..from}"), "")
 }

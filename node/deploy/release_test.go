@@ -13,6 +13,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"concordat/tests/manual"
+	"concordat/tests/revision"
 )
 
 // release is a release of the chart, called ledger, with a namespace, machines and a folder of its
@@ -116,8 +119,8 @@ var manualNamespace = regexp.MustCompile(`(-n |--namespace |namespaces/)ledger\b
 
 // try runs lines as the manual has them, but for this release.
 func (r *release) try(lines string) (string, error) {
-	lines = strings.NewReplacer("node/deploy/chart", r.chart, ".ledger.svc", "."+r.namespace+".svc",
-		"kubectl create namespace ledger\n", "").Replace(lines)
+	lines = strings.NewReplacer("node/deploy/chart", r.chart, `"$CHART"`, r.chart,
+		".ledger.svc", "."+r.namespace+".svc", "kubectl create namespace ledger\n", "").Replace(lines)
 	return r.run("", "bash", "-eo", "pipefail", "-c", manualNamespace.ReplaceAllString(lines, "${1}"+r.namespace))
 }
 
@@ -138,9 +141,15 @@ func (r *release) refuse(lines, reason string) {
 	}
 }
 
-func (r *release) manual(heading string) []string {
+// manual returns lines of the manual of 0.5.0, which must work with every later chart.
+func (r *release) manual(heading string) (blocks []string) {
 	r.t.Helper()
-	return manualSection(r.t, "KUBERNETES.md", "## "+heading)
+	page := manual.Page{Text: r.mustRun(r.t, "", "git", "-C", absolute(r.t, "../.."), "show",
+		revision.Fifth+":docs/KUBERNETES.md")}
+	for _, step := range page.Section(r.t, "## "+heading).Steps() {
+		blocks = append(blocks, step.Script)
+	}
+	return blocks
 }
 
 // upgrade begins a line that changes values.

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: concordat
-description: A confidential consortium ledger, one pod for each node
+description: One organisation's node, follower and backup in a confidential consortium ledger
 type: application
 version: 0.6.0-dev
 appVersion: "0.6.0-dev"

@@ -1,12 +1,32 @@
-# Nodes: 1, 3, 5 or 7. A release refuses a lower number than it has: see docs/KUBERNETES.md.
-replicas: 3
+# A release is one organisation's part of a service: its node, its follower and its scheduled backup.
+# docs/KUBERNETES.md has the steps, and docs/spec/chart.md the rules.
 
-# command replaces the image's entry point: [/usr/bin/concordat-node] is a node without the tools.
-image: {repository: concordat, tag: "", digest: "", pullPolicy: IfNotPresent, command: []}
-
+# `concordat kubernetes export` writes these three into kubernetes/values.yaml.
+organisation: {}
 # Virtual protects nothing from the operators of the cluster. values-snp.yaml and values-sgx.yaml
 # have what confidential machines need; neither has run on such a machine.
 platform: Virtual
+ports: {rpc: 8000, node: 8001}
+
+# command replaces the node's entry point: [/usr/bin/concordat-node] is a node without the tools.
+image: {repository: concordat, tag: "", digest: "", pullPolicy: IfNotPresent, command: []}
+imagePullSecrets: []    # [{name: registry}]
+
+# Changes of the node's configuration, such as {logging: {host_level: Info}}.
+config: {}
+
+# The node's pod. A volume keeps the size with which it was installed.
+storage: {size: 20Gi, className: ""}
+resources:
+  requests: {cpu: "1", memory: 1Gi}
+  limits: {memory: 4Gi}
+nodeSelector: {}
+tolerations: []
+affinity: {}
+runtimeClassName: ""
+
+# Before the node stops, it waits until the other nodes are a quorum: for this long, less 20 seconds.
+terminationGracePeriodSeconds: 600
 
 # The numbers of the groups that own the platform's devices on the workers, such as /dev/sgx_provision.
 deviceGroups: []
@@ -15,48 +35,57 @@ deviceGroups: []
 # quote provider fetches the processor's certificate: {pccs_url: https://HOST/sgx/certification/v4/}.
 quoteProvider: {}
 
-# The volume of the only pod has the folder node/ of `concordat init service` or `concordat join`.
-# The values service, founding, operator and config are then not used.
-existingFolder: false
+# The Service behind the node's published address. A load balancer must pass TLS through.
+external:
+  type: LoadBalancer
+  annotations: {}
+  loadBalancerClass: ""
+  loadBalancerSourceRanges: []
 
-service:
-  # The certificate of the service or of its authority, in PEM. Until it is set, the first pod founds
-  # a service and the others wait. The cluster then keeps it, also if this is empty again.
-  certificate: ""
-
-# What a new service begins with.
-founding:
-  constitution: ""      # --set-file founding.constitution=constitution.js
-  recoveryThreshold: 1
-  certificateDays: 90
-  members: {}           # NAME: {certificate: PEM, encryptionKey: PEM}
-
-operator:
-  # The name of a Secret of type kubernetes.io/tls with the operator's certificate and key. On
-  # confidential machines, a pod takes the place of a dead node without a vote only with them.
-  secret: ""
-
-# Anything else in the nodes' configuration file, such as {ledger_signatures: {majority: true}}.
-config: {}
-
-ports: {rpc: 8000, node: 8001}
-storage: {size: 20Gi, className: ""}
-resources:
-  requests: {cpu: "1", memory: 1Gi}
-  limits: {memory: 4Gi}
-
-# Two nodes never share a machine, and pods are spread over topologyKey, such as zones. For
-# development, ScheduleAnyway with the key kubernetes.io/hostname lets them share one.
-spread: {topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule}
-nodeSelector: {}
-tolerations: []
-podAnnotations: {}
-# Other nodes reach the port for nodes; everybody reaches the port for clients.
+# Admits connections only to the node's two ports.
 networkPolicy: {enabled: true}
 
-# With a domain, each pod gets a Service of this type, and the name POD.DOMAIN in its certificate.
-external: {domain: "", type: LoadBalancer}
+follower:
+  enabled: true
+  flags: []             # of `concordat follow`
+  storage: {size: 20Gi, className: ""}
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+    limits: {memory: 2Gi}
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}          # by default, another worker than the node's if there is one
 
-# Has the API server refuse fewer pods and rolling updates, also from kubectl and helm rollback. It
-# needs Kubernetes 1.30, and the right to create a ValidatingAdmissionPolicy.
-admissionPolicy: {enabled: true}
+backup:
+  enabled: true
+  schedule: "17 * * * *"
+  timeZone: ""
+  # A run that takes longer is ended, and the next one continues it.
+  deadlineSeconds: 21600
+  # s3://BUCKET/PREFIX. If it is empty, the backup goes to a volume at the node's worker.
+  place: ""
+  endpoint: ""          # https://HOST:PORT
+  region: ""
+  secret: ""            # a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
+  ca: ""                # the certificates to trust for the store, in PEM, if it has a private authority
+  flags: []             # of `concordat backup run`
+  storage: {size: 20Gi, className: ""}
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+    limits: {memory: 2Gi}
+  nodeSelector: {}
+  tolerations: []
+
+# A PodMonitor for the Prometheus operator. A closed service needs cert and keySecret in tlsConfig.
+monitor: {enabled: false, interval: 30s, labels: {}, tlsConfig: {}}
+
+# Labels of all objects, and the settings of all pods.
+commonLabels: {}
+podLabels: {}
+podAnnotations: {}
+priorityClassName: ""
+
+# Changes of the security contexts of pods and containers, which meet the standard `restricted` as
+# they are. null removes a key, as OpenShift needs for runAsUser, runAsGroup and fsGroup.
+podSecurityContext: {}
+securityContext: {}

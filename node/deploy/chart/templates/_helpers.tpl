@@ -1,25 +1,33 @@
 {{- /*
-With --reuse-values Helm takes the defaults of the chart that was installed. So the templates read a
-value that was added later with dig, and repeat its default.
+With --reuse-values Helm takes the defaults of the chart that was installed. So the templates that
+earlier releases use must do without each value that was added later.
 */}}
 
 {{- define "name" -}}
 {{ .Release.Name | trunc 40 | trimSuffix "-" }}
 {{- end }}
 
+{{- /* The labels that select one kind of pod. It takes the context and the kind's name. */}}
+{{- define "selector" -}}
+app.kubernetes.io/name: {{ last . }}
+app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
+{{- end }}
+
+{{- /* The labels that select the nodes' pods. Kubernetes allows no change of a selector. */}}
 {{- define "labels" -}}
-app.kubernetes.io/name: concordat
-app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{ include "selector" (list . "concordat") }}
 {{- end }}
 
-{{- /* The host of clients and of nodes that join: any pod that is ready. */}}
-{{- define "host" -}}
-{{ include "name" . }}.{{ .Release.Namespace }}.svc
+{{- /* The namespace and the labels of an object. */}}
+{{- define "metadata" -}}
+namespace: {{ .Release.Namespace | quote }}
+labels: {{- merge (include "labels" . | fromYaml) (.Values.commonLabels | default dict) | toYaml | nindent 2 }}
 {{- end }}
 
-{{- /* The domain of the pods' own names. */}}
-{{- define "pods" -}}
-{{ include "name" . }}-nodes.{{ .Release.Namespace }}.svc
+{{- /* All labels of a pod. It takes the same as selector, whose labels no value replaces. */}}
+{{- define "podLabels" -}}
+{{- $values := (first .).Values }}
+{{- merge (include "selector" . | fromYaml) ($values.podLabels | default dict) ($values.commonLabels | default dict) | toYaml }}
 {{- end }}
 
 {{- /* Helm stores a tag of digits as a float, which would be printed with an exponent. */}}
@@ -31,74 +39,54 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 {{- end }}
 
-{{- /* The node's folder. An enclave sees only the folder node in the working directory. */}}
-{{- define "folder" -}}
-/data{{ if or (eq .Values.platform "SGX") .Values.existingFolder }}/node{{ end }}
+{{- /* Changes a map by a value, and prints it. It takes both, and null removes a key. */}}
+{{- define "overridden" -}}
+{{- $result := first . }}
+{{- range $key, $value := last . | default dict }}
+{{- if kindIs "invalid" $value }}{{ $_ := unset $result $key }}{{ else }}{{ $_ := set $result $key $value }}{{ end }}
+{{- end }}
+{{- toYaml $result }}
 {{- end }}
 
-{{- /* The chart's files, as the node names them. Only a virtual node reads outside its folder. */}}
-{{- define "files" -}}
-{{ if eq .Values.platform "Virtual" }}/etc/concordat{{ else }}config{{ end }}
+{{- /* What all pods have. It takes the context, and the values that place this kind of pod. */}}
+{{- define "podSettings" -}}
+{{- $values := (first .).Values }}
+{{- $security := dict "runAsNonRoot" true "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532 "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
+{{- with (last .).deviceGroups }}{{ $_ := set $security "supplementalGroups" . }}{{ end -}}
+automountServiceAccountToken: false
+# The variables of a Service called concordat would look like keys of the configuration.
+enableServiceLinks: false
+securityContext: {{- include "overridden" (list $security $values.podSecurityContext) | nindent 2 }}
+{{- with $values.imagePullSecrets }}
+imagePullSecrets: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with $values.priorityClassName }}
+priorityClassName: {{ . | quote }}
+{{- end }}
+{{- with (last .).nodeSelector }}
+nodeSelector: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with (last .).tolerations }}
+tolerations: {{- toYaml . | nindent 2 }}
+{{- end }}
 {{- end }}
 
-{{- /* The certificate that pods trust: the value, else the one that this chart or chart 0.1 stored. */}}
-{{- define "certificate" -}}
-{{- $kept := lookup "v1" "ConfigMap" .Release.Namespace (print (include "name" .) "-certificate") }}
-{{- $old := lookup "v1" "ConfigMap" .Release.Namespace (include "name" .) }}
-{{- coalesce .Values.service.certificate (dig "binaryData" "service_cert.pem" "" $kept | b64dec) (dig "data" "service_cert.pem" "" $old) | default "" }}
+{{- /* What all containers have. */}}
+{{- define "containerSettings" -}}
+{{- $security := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) -}}
+image: {{ include "image" . | quote }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+workingDir: /data
+securityContext: {{- include "overridden" (list $security .Values.securityContext) | nindent 2 }}
 {{- end }}
 
-{{- /* The names in a node's certificate. */}}
-{{- define "names" -}}
-{{- $names := list (print "dNSName:$(POD_NAME)." (include "pods" .)) (print "dNSName:" (include "host" .)) "dNSName:localhost" "iPAddress:127.0.0.1" }}
-{{- with dig "external" "domain" "" .Values.AsMap }}
-{{- $names = append $names (print "dNSName:$(POD_NAME)." .) }}
+{{- /* The part of an external Service that the cluster's load balancer reads. */}}
+{{- define "balancerSettings" -}}
+type: {{ .Values.external.type }}
+{{- with .Values.external.loadBalancerClass }}
+loadBalancerClass: {{ . | quote }}
 {{- end }}
-{{- toJson $names }}
-{{- end }}
-
-{{- /* The configuration of all pods, for every boot. What differs is in the command line. */}}
-{{- define "config" -}}
-{{- $files := include "files" . -}}
-network:
-  node_to_node_interface: {bind_address: "0.0.0.0:{{ .Values.ports.node }}"}
-  rpc_interfaces:
-    main:
-      bind_address: "0.0.0.0:{{ .Values.ports.rpc }}"
-      enabled_operator_features: [LedgerChunkRead, SnapshotRead]
-attestation:
-  platform: {{ .Values.platform }}
-  {{- if eq .Values.platform "Virtual" }}
-  virtual_sealing_key_file: sealing.key
-  {{- end }}
-node_certificate: {initial_validity_days: {{ .Values.founding.certificateDays }}}
-output_files:
-  # Only an enclave needs a PID file: it stops when that is removed.
-  pid_file: "{{ if eq .Values.platform "SGX" }}node.pid{{ end }}"
-  node_certificate_file: ""
-  {{- if ne .Values.platform "TDX" }}
-  sealed_ledger_secret_location: sealed
-  {{- end }}
-{{- if .Values.operator.secret }}
-operator:
-  certificate_file: {{ $files }}/operator/cert.pem
-  private_key_file: {{ $files }}/operator/privk.pem
-{{- end }}
-command:
-  type: Auto
-  service_certificate_file: {{ $files }}/service_cert.pem
-  recover: {initial_service_certificate_validity_days: {{ .Values.founding.certificateDays }}}
-{{- if and .Values.founding.constitution .Values.founding.members }}
-  start:
-    constitution_files: [{{ $files }}/constitution.js]
-    initial_service_certificate_validity_days: {{ .Values.founding.certificateDays }}
-    service_configuration: {recovery_threshold: {{ .Values.founding.recoveryThreshold }}}
-    members:
-    {{- range $name, $member := .Values.founding.members }}
-      - certificate_file: {{ $files }}/{{ $name }}_cert.pem
-        {{- if $member.encryptionKey }}
-        encryption_public_key_file: {{ $files }}/{{ $name }}_enc_pubk.pem
-        {{- end }}
-    {{- end }}
+{{- with .Values.external.loadBalancerSourceRanges }}
+loadBalancerSourceRanges: {{ toJson . }}
 {{- end }}
 {{- end }}

@@ -3,7 +3,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "name" . | quote }}
-  labels: {{- include "labels" . | nindent 4 }}
+  {{- include "metadata" . | nindent 2 }}
 spec:
   selector: {{- include "labels" . | nindent 4 }}
   ports:
@@ -14,7 +14,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "name" . }}-nodes
-  labels: {{- include "labels" . | nindent 4 }}
+  {{- include "metadata" . | nindent 2 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -22,24 +22,29 @@ spec:
   ports:
     - {name: rpc, port: {{ .Values.ports.rpc }}, targetPort: rpc}
     - {name: node, port: {{ .Values.ports.node }}, targetPort: node}
-{{- if dig "external" "domain" "" .Values.AsMap }}
-{{- range until (int .Values.replicas) }}
+{{- with .Values.organisation }}
 ---
-# For followers outside the cluster: this pod, ready or not.
+# The node's published address. Other nodes and the founder must reach it also while it is not ready.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ include "name" $ }}-{{ . }}
-  labels: {{- include "labels" $ | nindent 4 }}
+  name: {{ include "name" $ }}-0
+  {{- include "metadata" $ | nindent 2 }}
+  {{- with $.Values.external.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
-  type: {{ dig "external" "type" "LoadBalancer" $.Values.AsMap }}
+  {{- include "balancerSettings" $ | nindent 2 }}
   publishNotReadyAddresses: true
   selector:
-    statefulset.kubernetes.io/pod-name: {{ include "name" $ }}-{{ . }}
+    statefulset.kubernetes.io/pod-name: {{ include "name" $ }}-0
   ports:
-    - {name: rpc, port: {{ $.Values.ports.rpc }}, targetPort: rpc}
-    {{- if $.Values.existingFolder }}
-    - {name: node, port: {{ $.Values.ports.node }}, targetPort: node} # for other organisations' nodes
+    {{- range $name, $port := dict "rpc" .port "node" .peerPort }}
+    - name: {{ $name }}
+      port: {{ $port }}
+      targetPort: {{ $name }}
+      {{- if eq $.Values.external.type "NodePort" }}
+      nodePort: {{ $port }}
+      {{- end }}
     {{- end }}
-{{- end }}
 {{- end }}

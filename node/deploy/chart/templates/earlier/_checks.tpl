@@ -4,7 +4,7 @@
 {{- with last . }}
 {{- $want := int $top.Values.replicas }}
 {{- if and (lt $want (int .spec.replicas)) (ne (toString $want) (dig "metadata" "annotations" "concordat/shrink-to" "" .)) }}
-{{- fail (printf "%d pods in place of %d could take the quorum away: set replicas=%d, or see \"Scale up or down\" in docs/KUBERNETES.md" $want (int .spec.replicas) (int .spec.replicas)) }}
+{{- fail (printf "%d pods in place of %d could take the quorum away: set replicas=%d, or see \"Scale up or down\" in docs/spec/chart.md" $want (int .spec.replicas) (int .spec.replicas)) }}
 {{- end }}
 {{- /* Helm cannot remove rollingUpdate, which the API server added, and OnDelete forbids it. */}}
 {{- if ne .spec.updateStrategy.type "OnDelete" }}

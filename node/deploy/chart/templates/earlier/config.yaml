@@ -1,16 +1,17 @@
+{{- if include "isEarlier" . }}
 {{- if .Values.existingFolder }}
 {{- if ne (int .Values.replicas) 1 }}
 {{- fail "the folder of `concordat init service` or `concordat join` is that of one node: set replicas=1" }}
 {{- end }}
 {{- else if not (or .Values.service.certificate (and .Values.founding.constitution .Values.founding.members)) }}
-{{- fail "a new service needs founding.constitution and founding.members; for one that exists, set service.certificate" }}
+{{- fail "pass the values that `concordat kubernetes export` writes: --values kubernetes/values.yaml. A release of 0.5.0 or earlier needs its founding.constitution and founding.members, or its service.certificate" }}
 {{- end }}
 # Files are binaryData: that keeps each byte, and keeps them out of the pods' environment.
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ include "name" . }}-founding
-  labels: {{- include "labels" . | nindent 4 }}
+  {{- include "metadata" . | nindent 2 }}
 data:
   # Only the pod that is its own target founds a service.
   JOIN_TARGET: {{ include "name" . }}-0.{{ include "pods" . }}:{{ .Values.ports.rpc }}
@@ -30,7 +31,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ include "name" $ }}-certificate
-  labels: {{- include "labels" $ | nindent 4 }}
+  {{- include "metadata" $ | nindent 2 }}
   annotations: {helm.sh/resource-policy: keep}
 data:
   JOIN_TARGET: {{ include "host" $ }}:{{ $.Values.ports.rpc }}
@@ -45,8 +46,9 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ include "name" $ | quote }}
-  labels: {{- include "labels" $ | nindent 4 }}
+  {{- include "metadata" $ | nindent 2 }}
 immutable: true
 data: {{ toJson .data }}
+{{- end }}
 {{- end }}
 {{- end }}

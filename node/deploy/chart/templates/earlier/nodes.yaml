@@ -1,10 +1,11 @@
+{{- if include "isEarlier" . }}
 {{- $old := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "name" .) }}
 {{- include "checkUpgrade" (list . $old) }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ include "name" . | quote }}
-  labels: {{- include "labels" . | nindent 4 }}
+  {{- include "metadata" . | nindent 2 }}
 spec:
   serviceName: {{ include "name" . }}-nodes
   replicas: {{ .Values.replicas }}
@@ -16,7 +17,7 @@ spec:
     matchLabels: {{- include "labels" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "labels" . | nindent 8 }}
+      labels: {{- include "podLabels" (list . "concordat") | nindent 8 }}
       annotations:
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
@@ -29,25 +30,10 @@ spec:
         concordat/config: |- {{- mergeOverwrite (include "config" . | fromYaml) .Values.config | toPrettyJson | nindent 10 }}
         {{- end }}
     spec:
-      automountServiceAccountToken: false
-      # The variables of a Service called concordat would look like keys of the configuration.
-      enableServiceLinks: false
+      {{- include "podSettings" (list . .Values) | nindent 6 }}
       terminationGracePeriodSeconds: 30
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        {{- with .Values.deviceGroups }}
-        supplementalGroups: {{ toJson . }}
-        {{- end }}
-        seccompProfile: {type: RuntimeDefault}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
+      {{- with .Values.runtimeClassName }}
+      runtimeClassName: {{ . | quote }}
       {{- end }}
       {{- if ne (print .Values.spread.topologyKey " " .Values.spread.whenUnsatisfiable) "kubernetes.io/hostname ScheduleAnyway" }}
       # Spreading alone puts two pods on a machine when there are too few.
@@ -66,8 +52,7 @@ spec:
             matchLabels: {{- include "labels" . | nindent 14 }}
       containers:
         - name: node
-          image: {{ include "image" . | quote }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "containerSettings" . | nindent 10 }}
           {{- with .Values.image.command }}
           command: {{- toYaml . | nindent 12 }}
           {{- end }}
@@ -77,8 +62,8 @@ spec:
             - --config=node/config.json
             {{- else }}
             - --config={{ include "files" . }}/config.json
-            - --set=network.rpc_interfaces.main.published_address=$(POD_NAME).{{ include "pods" . }}:{{ .Values.ports.rpc }}
-            - --set=network.node_to_node_interface.published_address=$(POD_NAME).{{ include "pods" . }}:{{ .Values.ports.node }}
+            - --set=network.rpc_interfaces.main.published_address={{ include "published" . }}:{{ .Values.ports.rpc }}
+            - --set=network.node_to_node_interface.published_address={{ include "published" . }}:{{ .Values.ports.node }}
             - --set=node_certificate.subject_alt_names={{ include "names" . }}
             - --set=command.join.target_rpc_address=$(JOIN_TARGET)
             {{- end }}
@@ -89,7 +74,6 @@ spec:
           envFrom:
             - configMapRef: {name: {{ include "name" . }}-founding}
             - configMapRef: {name: {{ include "name" . }}-certificate, optional: true}
-          workingDir: /data
           {{- if eq .Values.platform "SGX" }}
           # No signal reaches an enclave. The node hands over and stops when its PID file is gone.
           lifecycle:
@@ -105,10 +89,6 @@ spec:
             httpGet: {scheme: HTTPS, path: /node/ready/gov, port: rpc}
             periodSeconds: 2
             timeoutSeconds: 2
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: {{ include "folder" . }} }
@@ -167,7 +147,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ include "name" . | quote }}
-  labels: {{- include "labels" . | nindent 4 }}
+  {{- include "metadata" . | nindent 2 }}
 spec:
   maxUnavailable: {{ if eq (int .Values.replicas) 1 }}0{{ else }}1{{ end }}
   selector:
@@ -178,7 +158,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: {{ include "name" . | quote }}
-  labels: {{- include "labels" . | nindent 4 }}
+  {{- include "metadata" . | nindent 2 }}
 spec:
   podSelector:
     matchLabels: {{- include "labels" . | nindent 6 }}
@@ -186,9 +166,10 @@ spec:
   ingress:
     - ports: [{port: rpc}]
     - ports: [{port: node}]
-      {{- if not .Values.existingFolder }}
+      {{- if not (or .Values.existingFolder .Values.external.publish) }}
       from:
         - podSelector:
             matchLabels: {{- include "labels" . | nindent 14 }}
       {{- end }}
+{{- end }}
 {{- end }}

@@ -1,3 +1,4 @@
+{{- if include "isEarlier" . }}
 {{- if and (dig "admissionPolicy" "enabled" true .Values.AsMap) (.Capabilities.APIVersions.Has "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy") }}
 {{- $policy := printf "concordat.%s.%s" .Release.Namespace (include "name" .) }}
 # helm rollback and kubectl render no template, so only the API server can refuse them.
@@ -25,9 +26,9 @@ spec:
     - expression: >-
         variables.replicas >= oldObject.spec.?replicas.orValue(0) ||
         oldObject.metadata.?annotations[?'concordat/shrink-to'].orValue('') == string(variables.replicas)
-      message: 'fewer pods could take the quorum away: see "Scale up or down" in docs/KUBERNETES.md'
+      message: 'fewer pods could take the quorum away: see "Scale up or down" in docs/spec/chart.md'
     - expression: variables.isScale || object.spec.updateStrategy.type == 'OnDelete'
-      message: 'a rolling update could take the quorum away: see "Restart and upgrade" in docs/KUBERNETES.md'
+      message: 'a rolling update could take the quorum away: see "From the chart of 0.5.0" in docs/KUBERNETES.md'
     - expression: >-
         variables.isScale ||
         object.spec.template.metadata.?annotations[?'concordat/config'].hasValue() ||
@@ -42,4 +43,5 @@ metadata:
 spec:
   policyName: {{ $policy }}
   validationActions: [Deny]
+{{- end }}
 {{- end }}

@@ -1,0 +1,40 @@
+{{- if and .Values.organisation (dig "backup" "enabled" false .Values.AsMap) }}
+{{- $backup := .Values.backup }}
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: {{ include "name" . }}-backup
+  {{- include "metadata" . | nindent 2 }}
+spec:
+  schedule: {{ $backup.schedule | quote }}
+  {{- with $backup.timeZone }}
+  timeZone: {{ . | quote }}
+  {{- end }}
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      backoffLimit: 2
+      activeDeadlineSeconds: {{ int $backup.deadlineSeconds }}
+      template:
+        metadata: {{- include "podMetadata" (list . "concordat-backup") | nindent 10 }}
+        spec: {{- include "backupPod" . | nindent 10 }}
+{{- if not $backup.place }}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: {{ include "name" . }}-backup
+  {{- include "metadata" . | nindent 2 }}
+  annotations: {helm.sh/resource-policy: keep}
+spec: {{- include "claim" (list $backup.storage "ReadWriteOnce") | nindent 2 }}
+{{- else if $backup.ca }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "name" . }}-backup
+  {{- include "metadata" . | nindent 2 }}
+data:
+  ca.pem: {{ $backup.ca | quote }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,183 @@
+//go:build integration
+
+package kubernetes
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"concordat/tests/fixture"
+)
+
+// install is the manual's line, to which a test adds values.
+const install = `helm upgrade --install ledger "$CHART" -n ledger -f kubernetes/values.yaml -f site.yaml `
+
+// consortium is the three organisations of the manual.
+type consortium struct {
+	*group
+	alice, bob, carol *site
+	dave              *caller
+}
+
+func newConsortium(t *testing.T, prefix string) *consortium {
+	g := newGroup(t, prefix, "alice", "bob", "carol")
+	c := &consortium{group: g, alice: g.sites[0], bob: g.sites[1], carol: g.sites[2]}
+	c.runSection("## Prepare the cluster")
+	for _, s := range g.sites { // the drain of a site takes the pods with this label
+		s.run("echo 'podLabels: {example.com/owner: " + s.name + "}' >> site.yaml")
+	}
+	return c
+}
+
+func TestThreeOrganisations(t *testing.T) {
+	c := newConsortium(t, "")
+	c.carol.usesTemplate = true
+	c.runSection("## Install the chart")
+	c.awaitHealth()
+	c.dave = c.deployApp()
+	c.runSection("## Check a release")
+	c.checkKeys()
+	c.dave.during(func() {
+		c.configure()
+		c.breakAndRepair()
+		c.drain()
+	})
+	c.upgrade()
+	c.loseOneVolume()
+	c.checkRecoveries(0)
+	c.dave.check()
+
+	c.alice.run("kubectl delete pods --all-namespaces -l example.com/owner --grace-period=1")
+	c.runSection("## When pods or volumes are lost")
+	c.checkRecoveries(1)
+	c.dave.check()
+
+	c.loseAllVolumes()
+	c.runSection("### Recover from the backup")
+	c.awaitHealth()
+	c.checkRecoveries(2)
+	c.dave.check()
+	c.runBlocks(blocks(t, "KUBERNETES.md", "## Check a release")...)
+	c.alice.run(`set -a; . ./store.env
+		concordat backup restore s3://backups/ledger ../restored --s3-endpoint https://s3.example.com
+		concordat ledger verify ../restored/ledger --service-cert ca_cert.pem`)
+}
+
+// checkRecoveries checks how often the service has lost its quorum.
+func (c *consortium) checkRecoveries(want int) {
+	c.t.Helper()
+	got := c.alice.run("concordat call /node/network --as dave | jq .recovery_count")
+	fixture.Equal(c.t, strings.TrimSpace(got), fmt.Sprint(want), "recoveries")
+}
+
+// checkKeys checks that no member's key is in the cluster, and no node on a workstation.
+func (c *consortium) checkKeys() {
+	for _, s := range c.sites {
+		s.run(`mkdir ../secret; cd ../secret
+			for part in node follower; do
+				kubectl -n ledger get secret ledger -o "jsonpath={.data.$part\.zip}" | base64 -d > $part.zip
+				` + *tools + `/debian/bin/busybox unzip -p $part.zip > $part
+			done`)
+		// finds looks for the second line of a key's file, which no other key has.
+		finds := func(key string) string {
+			return `grep -rlF -- "$(sed -n 2,3p ` + key + ` | tail -n 1)" ../secret ` + *state + "/volumes"
+		}
+		fixture.Contains(c.t, s.run(finds("operator_privk.pem")), "../secret/node\n", s.volume("data-ledger-0"))
+		for _, key := range []string{"member_privk.pem", "member_enc_privk.pem"} {
+			fixture.Equal(c.t, s.run("test -s "+key+"; "+finds(key)+" || test $? = 1"), "", key)
+		}
+		s.run("rm -r ../secret")
+		s.refuse("concordat up", "Kubernetes")
+	}
+}
+
+func (c *consortium) configure() {
+	const logsRequests = "kubectl -n ledger logs ledger-0 -c node | grep -c 'level=INFO'"
+	c.runSection("## Change the configuration")
+	c.bob.run(logsRequests)
+	c.alice.refuse(logsRequests, "0")
+}
+
+// breakAndRepair breaks each part of Bob's release in turn.
+func (c *consortium) breakAndRepair() {
+	const test = "helm test ledger -n ledger"
+	c.bob.run(install + "--set config.loging.host_level=Info")
+	c.bob.await("kubectl -n ledger logs ledger-0 -c prepare | grep loging")
+	c.bob.refuse(test, "ledger-test-node")
+	c.runSection("### Repair a broken release")
+
+	c.bob.run(install + "--set 'follower.flags={--mistyped}',backup.secret=mistyped")
+	c.bob.await("kubectl -n ledger logs ledger-follower-0 -c follower | grep mistyped")
+	c.bob.refuse(test+" --filter name=ledger-test-backup", "ledger-test-backup")
+	c.bob.refuse(test+" --filter name=ledger-test-follower", "ledger-test-follower")
+	c.bob.run(install + `
+		kubectl -n ledger rollout status statefulset/ledger
+		kubectl -n ledger rollout status statefulset/ledger-follower
+		` + test)
+}
+
+// drain has Bob's pod evicted while Alice's worker is drained. His node must wait for hers.
+func (c *consortium) drain() {
+	c.awaitHealth()
+	steps := blocks(c.t, "KUBERNETES.md", "## Drain a worker")
+	c.runBlocks(steps[0])
+	before := c.bob.get("pod/ledger-0", "{.metadata.uid}")
+	drained := c.bob.start(strings.TrimPrefix(steps[0].Script, "# alice\n"))
+	c.bob.run("kubectl -n ledger wait pod/ledger-0 --for=condition=Ready=false --timeout=5m")
+	for i := range 10 { // without Bob's node, nothing would commit
+		c.alice.run(fmt.Sprintf(`concordat call /app/notes/drain%d --as dave -X PUT -d '{"text": "a"}' \
+			--url https://bob.example.com:8000 --receipt drain.json; rm drain.json; sleep 1`, i))
+	}
+	fixture.Equal(c.t, c.bob.get("pod/ledger-0", "{.metadata.uid}"), before, "Bob's pod")
+	c.runBlocks(steps[1])
+	drained()
+	c.awaitHealth()
+}
+
+// upgrade has all organisations restart at the same moment, which only their nodes put in order.
+func (c *consortium) upgrade() {
+	c.build = next
+	c.dave.during(func() { c.runSection("## Restart and upgrade") })
+	for _, s := range c.sites {
+		s.run("kubectl -n ledger rollout status statefulset/ledger-follower")
+		fixture.Equal(c.t, s.get("pods ledger-0 ledger-follower-0", "{..containers[0].image}"),
+			repository+":NEW "+repository+":NEW")
+	}
+	c.awaitHealth()
+}
+
+// loseOneVolume takes the founder's, whose pod must found no second service.
+func (c *consortium) loseOneVolume() {
+	before := c.alice.volume("data-ledger-0")
+	c.alice.run(`kubectl -n ledger delete pvc data-ledger-0 --wait=false
+		kubectl -n ledger delete pod ledger-0 --grace-period=1
+		rm -r ` + before + `
+		kubectl -n ledger rollout status statefulset/ledger`)
+	c.awaitHealth()
+	if c.alice.volume("data-ledger-0") == before {
+		c.t.Fatal("the pod has the same volume")
+	}
+}
+
+// loseAllVolumes waits for the next scheduled backups, and then destroys all else in the cluster.
+func (c *consortium) loseAllVolumes() {
+	c.awaitHealth()
+	since := time.Now().UTC().Format(time.RFC3339)
+	var folders []string
+	for _, s := range c.sites {
+		s.await(`kubectl -n ledger get jobs -o json |
+			jq -e 'any(.items[].status; .startTime > "` + since + `" and .succeeded == 1)'`)
+		folders = append(folders, s.volume("data-ledger-0"), s.volume("data-ledger-follower-0"))
+	}
+	for _, s := range c.sites {
+		s.run("kubectl -n ledger delete pvc --all --wait=false")
+	}
+	c.alice.run(`kubectl delete pods --all-namespaces -l example.com/owner --grace-period=1
+		rm -r ` + strings.Join(folders, " "))
+	for _, s := range c.sites {
+		s.await("kubectl -n ledger get pod ledger-0 -o jsonpath={.status.phase} | grep Running")
+	}
+	c.alice.refuse("concordat status", "")
+}
