@@ -143,11 +143,20 @@ func (x *entryCheck) checkNodeChanges(seated seatTaking) {
 		joins := (before.Status == "" || before.Status == tables.NodePending) &&
 			(now.Status == tables.NodePending ||
 				now.Status == tables.NodeTrusted && x.allowsJoinWithoutVote())
-		if !joins {
+		if !joins && !x.isFormerProcess(before, now) {
 			x.addDiscrepancy("node %s becomes %s, but no proposal is accepted", shortID(r.key),
 				now.Status)
 		}
 	}
+}
+
+// isFormerProcess reports whether a row is retired for its node's next process, which the entry
+// trusts in a new service without seats. Whether it had stopped cannot be proven from a ledger.
+func (x *entryCheck) isFormerProcess(before, now tables.NodeInfo) bool {
+	id, next := x.newlyTrusted()
+	return id != "" && x.statusBefore() == tables.ServiceOpening && !tables.JoinsBySeat(x.tx) &&
+		before.Status == tables.NodeTrusted && now.Status == tables.NodeRetired &&
+		equalIgnoring(before, now, func(n *tables.NodeInfo) { n.Status = "" }) && next.Succeeds(&before)
 }
 
 // allowsJoinWithoutVote reports whether nodes may join without a vote and without a seat.

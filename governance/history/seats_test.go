@@ -344,3 +344,38 @@ func TestFoundersSeats(t *testing.T) {
 	fixture.Equal(t, len(w.vacantSeats()), 0, "founders' seats end with the opening")
 	w.checkTold("seat dddddddd is vacant: a founder's", "node 22222222 takes a seat: 2 of 3")
 }
+
+// Without seats, only a node's own next process retires it, and only before the opening.
+func TestANodeSucceedsItsFormerProcessInANewService(t *testing.T) {
+	for name, c := range map[string]struct {
+		former, next, address string
+		isOpen, isAllowed     bool
+	}{
+		"the same operator": {"a", "a", "n:1", false, true},
+		"another operator":  {"a", "b", "n:1", false, false},
+		"no operator":       {"", "", "n:1", false, false},
+		"another address":   {"a", "a", "n:2", false, false},
+		"after the opening": {"a", "a", "n:1", true, false},
+	} {
+		w := newWorld(t)
+		w.foundService()
+		former, next := w.rowAt("n:1", tables.NodeTrusted), w.rowAt(c.address, tables.NodeTrusted)
+		former.Operator, next.Operator = seatID(c.former), seatID(c.next)
+		w.commit(func(tx *kv.Tx) error { return tables.Nodes.Put(tx, seatID("1"), former) })
+		if c.isOpen {
+			w.decide(`{"actions":[{"name":"transition_service_to_open","args":` +
+				`{"next_service_identity":` + w.quote(w.cert) + `}}]}`)
+		}
+		w.commit(func(tx *kv.Tx) error {
+			former.Status = tables.NodeRetired
+			return errors.Join(tables.Nodes.Put(tx, seatID("1"), former),
+				tables.Nodes.Put(tx, seatID("2"), next))
+		})
+		var found []string
+		for _, ev := range fixture.Must(w.history(nil))(t) {
+			found = append(found, ev.Discrepancies...)
+		}
+		isFound := strings.Contains(strings.Join(found, "\n"), "node 11111111 becomes Retired")
+		fixture.Equal(t, isFound, !c.isAllowed, name, found)
+	}
+}

@@ -249,6 +249,28 @@ func (c SeatClaim) Take(tx *kv.Tx, nodeID string) error {
 	return errors.Join(err, Seating.Put(tx, record))
 }
 
+// Succeeds reports whether a node is the next process of another: the same operator runs it at the
+// same address. Without an operator, anybody could claim that.
+func (n *NodeInfo) Succeeds(former *NodeInfo) bool {
+	return n.Operator != "" && n.Operator == former.Operator && n.Address() != "" &&
+		n.Address() == former.Address()
+}
+
+// RetireFormerProcess retires the trusted node that a joining one succeeds, if there is one. It is
+// for a new service that gives no seats, where a dead voter would otherwise stay for good.
+func RetireFormerProcess(tx *kv.Tx, n *NodeInfo, runs func(id string) bool) error {
+	former := ""
+	Nodes.EachReadable(tx, func(id string, row NodeInfo) {
+		if row.Status == NodeTrusted && n.Succeeds(&row) && !runs(id) {
+			former = id
+		}
+	})
+	if former == "" {
+		return nil
+	}
+	return retireNode(tx, former)
+}
+
 func retireNode(tx *kv.Tx, id string) error {
 	row, _, err := Nodes.Get(tx, id)
 	if err != nil {

@@ -38,10 +38,14 @@ func (c *joinAttempt) lacksSeat(row *tables.NodeInfo) bool {
 }
 
 // takeSeat gives its seat to a node that lacks none, if the service gives seats. checkUnique has
-// found that no holder of that seat runs.
+// found that no holder of that seat runs. In a new service without seats, the node takes the place
+// of its former process.
 func (c *joinAttempt) takeSeat(row *tables.NodeInfo) error {
 	if !tables.JoinsBySeat(c.tx) {
-		return nil
+		if c.service.Status != tables.ServiceOpening {
+			return nil
+		}
+		return tables.RetireFormerProcess(c.tx, row, c.runs)
 	}
 	claim, err := tables.ClaimSeat(c.tx, row)
 	if err != nil {
