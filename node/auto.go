@@ -9,8 +9,10 @@ import (
 	"io/fs"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 
+	"concordat/ledger/base/retry"
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
@@ -30,6 +32,8 @@ type autoStarter struct {
 	keptCert string
 	// joiner is nil until JoinService; same owner.
 	joiner *transfer.Joiner
+	// instruction is what the node's folder has; same owner.
+	instruction boot.Instruction
 }
 
 func (o *Options) isAuto() bool { return o.Config.Command.Type == "Auto" }
@@ -46,9 +50,13 @@ func (a *autoStarter) prepareBoot() error {
 	if err != nil {
 		return err
 	}
+	if a.instruction, err = boot.ReadInstruction(a.instructionDir()); err != nil {
+		return err
+	}
 	c := a.opts.Config
 	a.boot = boot.New(boot.Config{
-		Node: a, Target: a.otherTarget(), Setback: a.opts.Setback, Folders: boot.Folders{
+		Node: a, Target: a.otherTarget(), Setback: a.opts.Setback, Instruction: a.instruction,
+		Folders: boot.Folders{
 			Ledger: a.opts.resolvePath(c.Ledger.Directory), Archives: a.opts.archiveDirs(),
 			Snapshots: a.opts.snapshotDirs(),
 		},
@@ -66,7 +74,41 @@ func (a *autoStarter) prepareBoot() error {
 		return err
 	}
 	a.KeepCertificate(string(a.id.service.cert))
+	a.EndInstruction()
 	return nil
+}
+
+func (a *autoStarter) instructionDir() string {
+	return a.opts.resolvePath(filepath.Dir(a.opts.Config.Command.ServiceCert))
+}
+
+// EndInstruction implements boot.Node. If it fails, the ledger still shows that the task is done.
+func (a *autoStarter) EndInstruction() {
+	if task := a.instruction.Task; task == boot.Unstated || task == boot.NoTask {
+		return
+	}
+	a.instruction = boot.Instruction{Task: boot.NoTask}
+	if err := a.instruction.Write(a.instructionDir()); err != nil {
+		a.opts.Log.Warn("boot: the node's folder keeps an instruction that is done: replace its text by the line none", "err", err)
+	}
+}
+
+// RecoverService implements boot.Node.
+func (a *autoStarter) RecoverService(ctx context.Context, previous *x509.Certificate) error {
+	r := &recoveryStarter{genesisStarter: genesisStarter{a.Node}}
+	inputs, err := r.makeSuccessor(previous)
+	if err != nil {
+		return err
+	}
+	r.publicRecovery = a.recovery.Begin(inputs)
+	a.invitation.ClearFormer() // the successor retires them all
+	a.KeepCertificate(string(a.id.service.cert))
+	a.listenToPeers()
+	err = r.startRecovery()
+	for err == nil && !a.isAppOpen() {
+		err = retry.Sleep(ctx, openPollInterval)
+	}
+	return err
 }
 
 // otherTarget returns the configured target, "" if that is this node.
@@ -80,13 +122,14 @@ func (a *autoStarter) otherTarget() string {
 	return target
 }
 
-// mayFound reports whether nothing here shows that a service exists.
+// mayFound reports whether nothing here shows that a service exists, or has existed.
 func (a *autoStarter) mayFound() bool {
 	c := &a.opts.Config.Command
 	_, errCert := os.Stat(a.opts.resolvePath(c.ServiceCert))
 	archives, err := chunk.OpenDir(chunk.ReadableArchives(a.opts.archiveDirs())...)
-	return len(c.Start.Members) > 0 && a.otherTarget() == "" && errors.Is(errCert, fs.ErrNotExist) &&
-		a.opts.checkLedgerDirEmpty() == nil && err == nil && archives.Empty()
+	return a.instruction.AllowsFounding() && len(c.Start.Members) > 0 && a.otherTarget() == "" &&
+		errors.Is(errCert, fs.ErrNotExist) && a.opts.checkLedgerDirEmpty() == nil &&
+		err == nil && archives.Empty()
 }
 
 // startBoot starts deciding in the background.

@@ -370,6 +370,10 @@ func (n *Node) CheckQuorum(ctx context.Context) error {
 	return n.cluster.CheckQuorum(ctx)
 }
 
+// DeferStop tells the other nodes that this one stays for now, until the next CheckQuorum. It does
+// nothing, and returns false, if the service is too small ever to go on without this node.
+func (n *Node) DeferStop() bool { return n.replica.Load() != nil && n.cluster.DeferStop() }
+
 // stopTimeout is how long Stop waits until the transactions that were acknowledged are committed.
 const stopTimeout = 10 * time.Second
 

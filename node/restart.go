@@ -149,6 +149,12 @@ func (r *Restarter) CheckQuorum(ctx context.Context) error {
 	return nil
 }
 
+// DeferStop is Node.DeferStop for the present node.
+func (r *Restarter) DeferStop() bool {
+	n := r.current.Load()
+	return n != nil && n.DeferStop()
+}
+
 // Stop ends the present node, and removes the PID file. It must be called once.
 func (r *Restarter) Stop() (err error) {
 	r.cancel()

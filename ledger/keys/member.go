@@ -27,18 +27,23 @@ func (m *MemberKeys) ID() (string, error) {
 // common name name.
 func NewIdentity(random io.Reader, curve elliptic.Curve, name string, w Validity) (key *PrivateKey,
 	cert []byte, err error) {
-	subject, err := ParseSubject("CN=" + name)
-	if err != nil {
-		return nil, nil, err
-	}
 	key, err = Generate(curve, random)
 	if err != nil {
 		return nil, nil, err
 	}
-	cert, err = issueCertPEM(random, certTemplate{
+	cert, err = IdentityCert(random, key, name, w)
+	return key, cert, err
+}
+
+// IdentityCert makes the certificate of NewIdentity for a key that exists.
+func IdentityCert(random io.Reader, key *PrivateKey, name string, w Validity) ([]byte, error) {
+	subject, err := ParseSubject("CN=" + name)
+	if err != nil {
+		return nil, err
+	}
+	return issueCertPEM(random, certTemplate{
 		subject: subject, issuer: subject, key: key.Public(), signer: key, window: w,
 	})
-	return key, cert, err
 }
 
 // NewMember makes a P-384 identity and an RSA encryption pair, for a member who takes part in

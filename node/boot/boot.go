@@ -53,6 +53,10 @@ type Node interface {
 	// returns the id of the new service's key.
 	JoinService(target string, service *x509.Certificate) error
 	BeginSuccessor(d *Disk, previous *x509.Certificate) (string, error)
+	// RecoverService carries out the instruction, and returns when the new service is open.
+	RecoverService(ctx context.Context, previous *x509.Certificate) error
+	// EndInstruction leaves no task in the node's folder.
+	EndInstruction()
 }
 
 // Setback is what a process remembers of the attempts before its last restart.
@@ -68,6 +72,8 @@ type Config struct {
 	Folders Folders
 	Target  string // command.join.target_rpc_address, "" if that is the node itself
 	Setback Setback
+	// Instruction is what the node's folder had when the node started.
+	Instruction Instruction
 
 	// About the node: its row, its key, and the evidence about that key.
 	Row      *tables.NodeInfo
@@ -116,8 +122,14 @@ func (b *Boot) update(change func(*Self)) {
 
 // Answer returns what the node says about itself now.
 func (b *Boot) Answer() Answer {
-	base := b.base.Load().Answer
+	self := b.base.Load()
+	base := self.Answer
 	base.Time, base.Stuck = b.cfg.Now().Unix(), b.cfg.Node.IsStuck()
+	if self.MustRecover {
+		// It shows no ledger and no service, so that no seat counts on it or joins it.
+		base.Position, base.Floor, base.Sealed = Position{}, Position{}, false
+		return base
+	}
 	tx := b.cfg.Node.BeginTx()
 	if tx == nil {
 		// Such a node starts again and again, and would mostly say that it reads or waits.
@@ -180,7 +192,7 @@ func (b *Boot) Run(ctx context.Context) error {
 		}
 		b.update(func(s *Self) { s.Hears = v.Heard() })
 		timers.Advance(time.Now(), v)
-		if err := b.carryOut(Decide(v)); err != nil {
+		if err := b.carryOut(ctx, Decide(v)); err != nil {
 			return err
 		}
 		delay := pollInterval
@@ -253,7 +265,7 @@ func (b *Boot) verified(r *response, self *Self) Seen {
 	return r.Seen
 }
 
-func (b *Boot) carryOut(d Decision) error {
+func (b *Boot) carryOut(ctx context.Context, d Decision) error {
 	reason := escape.Line(d.Reason)
 	if d.Action == GiveUp {
 		return &GaveUpError{reason, d.Refusal}
@@ -264,8 +276,16 @@ func (b *Boot) carryOut(d Decision) error {
 			cmp.Or(reason, "its service is open, and has a primary"))
 	}
 	switch d.Action {
+	case Recover:
+		b.dropDisk()
+		b.update(func(s *Self) { s.Phase, s.Floor, s.Seats = Successor, Position{}, nil })
+		if err := b.cfg.Node.RecoverService(ctx, b.cfg.Instruction.Previous); err != nil {
+			return err
+		}
+		b.endInstruction()
 	case Join:
 		defer b.dropDisk()
+		b.endInstruction() // the service has come back in another way
 		service, err := keys.ParseCertPEM([]byte(d.Target.ServiceCert))
 		if err != nil {
 			return err
@@ -287,6 +307,11 @@ func (b *Boot) carryOut(d Decision) error {
 	return nil
 }
 
+func (b *Boot) endInstruction() {
+	b.cfg.Node.EndInstruction()
+	b.update(func(s *Self) { s.MustRecover = false })
+}
+
 // Bounds of the delay before a node asks a service again after a failure.
 const (
 	minBackoff = time.Second
@@ -300,6 +325,8 @@ func (b *Boot) Setback(cause error) (next Setback, ok bool) {
 	decision, gaveUp := errors.AsType[*GaveUpError](cause)
 	next = b.cfg.Setback
 	switch reason := escape.Line(cause.Error()); {
+	case base.MustRecover:
+		return next, false
 	case phase == Open || phase == Founded:
 		return Setback{}, gaveUp
 	case gaveUp:
@@ -348,21 +375,41 @@ func (b *Boot) surveyDisk(ctx context.Context) {
 			Generation: self.Ledger.Recoveries, Key: self.Ledger.Service,
 		}))
 	}
-	self.ReadTime = time.Since(began)
+	self.ReadTime, self.MustRecover = time.Since(began), b.isDueForRecovery(d)
 	b.base.Store(&self)
+}
+
+// isDueForRecovery ends an instruction to recover if the ledger has gone on to another service, as
+// when the power failed just after the opening. The recovery reports a ledger that does not replay.
+func (b *Boot) isDueForRecovery(d *Disk) bool {
+	i := b.cfg.Instruction
+	if i.Task != RecoverTask {
+		return false
+	}
+	if d.err == nil && d.position.Service != keys.CertKeyID(i.Previous) {
+		b.cfg.Node.EndInstruction()
+		return false
+	}
+	return true
 }
 
 // ledgerObstacle says why a node takes no part in a successor, "" if it may.
 func (b *Boot) ledgerObstacle(d *Disk) string {
+	isAlone := errors.Is(d.err, errNoLedger) && b.cfg.Target == "" && len(b.addresses) == 0
+	isUnopened := d.err == nil && d.serviceRow().Status == tables.ServiceOpening
 	switch {
 	case d.err != nil && d.unusableSnapshot != "":
 		return fmt.Sprintf("it waits for an open service, because it cannot use %s, and its ledger does not replay (%v): start the other nodes, or bring those files from `concordat backup restore` and start this one again", d.unusableSnapshot, d.err)
-	case errors.Is(d.err, errNoLedger) && b.cfg.Target == "" && len(b.addresses) == 0:
+	case isAlone && !b.cfg.Instruction.AllowsFounding():
+		return "it has no ledger, knows no other node, and founds no second service: remove its folder, and run `concordat join` with the URL of another node; if all disks are lost, run `concordat recover start`"
+	case isAlone:
 		return "it has no ledger, and knows no other node: name one as command.join.target_rpc_address, or to found a service, name command.start.members, empty ledger.directory and remove command.service_certificate_file"
 	case errors.Is(d.err, errNoLedger):
 		return fmt.Sprintf("it has no ledger, and waits for an open service at %s",
 			cmp.Or(b.cfg.Target, strings.Join(b.addresses, ", ")))
-	case d.serviceRow().Status == tables.ServiceOpening && d.err == nil:
+	case isUnopened && !b.cfg.Instruction.AllowsFounding():
+		return "its service was never opened, and no node of it runs: to found it again, all organisations remove node/ and service_cert.pem, and repeat `concordat init service` and `concordat join`"
+	case isUnopened:
 		return "its service was never opened, and no node of it runs: to found it again, empty ledger.directory and remove command.service_certificate_file on all its machines"
 	case d.err != nil:
 		return fmt.Sprintf("it waits for an open service, because its ledger does not replay: %v", d.err)

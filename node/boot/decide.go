@@ -20,12 +20,13 @@ type Action string
 
 // The actions.
 const (
-	Found  Action = "found"
-	Join   Action = "join"
-	Begin  Action = "begin a successor"
-	Stay   Action = "stay"
-	GiveUp Action = "give up" // and boot again, with new keys
-	Wait   Action = "wait"
+	Found   Action = "found"
+	Recover Action = "recover" // without the other seats, as command.type Recover does
+	Join    Action = "join"
+	Begin   Action = "begin a successor"
+	Stay    Action = "stay"
+	GiveUp  Action = "give up" // and boot again, with new keys
+	Wait    Action = "wait"
 )
 
 // Decision is the result of Decide.
@@ -80,6 +81,9 @@ func (v *View) decideWaiting() Decision {
 	}
 	if s := cmp.Or(v.find(isNext), v.find(v.mayJoinService)); s != nil {
 		return v.join(s, "an open service")
+	}
+	if v.Self.MustRecover {
+		return decide(Recover, "its folder has that instruction: each member now runs `concordat recover approve`")
 	}
 	if s := v.bestSuccessor(); s != nil {
 		return v.join(s, "a successor")

@@ -29,6 +29,8 @@ func waiter(change ...func(*Self)) Self {
 	return s
 }
 
+func instructed(s *Self) { s.MustRecover = true }
+
 func emptied(s *Self) {
 	s.Position, s.Floor, s.Ledger, s.Seats = Position{}, Position{}, Position{}, nil
 }
@@ -101,6 +103,9 @@ func TestDecide(t *testing.T) {
 		says    string
 	}{
 		{"a founder", waiter(emptied, func(s *Self) { s.MayFound = true }), nil, 0, Found, ""},
+		{"told to recover", waiter(instructed), []Seen{waits("a", later), waits("c", here)}, 0, Recover, "recover approve"},
+		{"told to recover, but the service is back", waiter(instructed), []Seen{open}, 0, Join, "a has"},
+		{"told to recover, and a stranger claims so", waiter(instructed), []Seen{with(open, doubted)}, 0, Recover, ""},
 		{"no ledger, an open service", waiter(emptied), []Seen{open}, 0, Join, "a has"},
 		{"no ledger, a successor", waiter(emptied), []Seen{offers("a", "m", later)}, 99, Wait, "the obstacle"},
 		{"an open service", waiter(), []Seen{open, waits("c", here)}, 0, Join, "a has"},

@@ -32,8 +32,11 @@ type Self struct {
 	// Barred: the ledger here gives it no seat, or does not list its code.
 	Barred bool
 	// MayFound: it has no ledger and no service certificate, but founding members, and no target
-	// but itself.
+	// but itself, and its instruction does not forbid it.
 	MayFound bool
+	// MustRecover: it has the instruction to recover the service of its ledger, and that recovery
+	// has not opened.
+	MustRecover bool
 	// Target is where a joining node asks, and Trusted whether it has got the service's secrets.
 	Target  string
 	Trusted bool

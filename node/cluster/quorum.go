@@ -34,6 +34,19 @@ func (c *Cluster) CheckQuorum(ctx context.Context) error {
 	return nil
 }
 
+// DeferStop takes back what CheckQuorum tells other nodes, so that of two nodes that wait for each
+// other one can go. It reports whether waiting may help: a group of one or two can spare no voter.
+func (c *Cluster) DeferStop() bool {
+	s := c.Standing()
+	if max(len(s.Voters), len(s.Outgoing)) < minVotersToSpareOne {
+		return false
+	}
+	c.stopping.Store(false)
+	return true
+}
+
+const minVotersToSpareOne = 3
+
 // countStaying counts the other voters that answer, keep up and do not stop, up to enough.
 func (c *Cluster) countStaying(ctx context.Context, voters []string, enough int) (staying int) {
 	ctx, timer := silence.WithTimeout(ctx, quorumCheckTimeout)

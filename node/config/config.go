@@ -346,6 +346,7 @@ func (l Logging) OmitsRequests() bool { return l.HostLevel == NoticeLevel }
 type Consensus struct {
 	MessageTimeout  Duration `key:"message_timeout"`  // between two heartbeats of the primary
 	ElectionTimeout Duration `key:"election_timeout"` // time without a heartbeat before a backup stands for election
+	DrainTimeout    Duration `key:"drain_timeout"`    // how long a stopping node waits for a quorum without it
 	MaxUncommitted  uint64   `key:"max_uncommitted_tx_count"`
 	Type            string   `key:"type,idle" why:"there is one kind of consensus"` // of CCF 2 to 6
 }

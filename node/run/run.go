@@ -8,13 +8,11 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"log/slog"
 	"os"
 	"os/signal"
-	"syscall"
 
 	"concordat/ledger/base/clock"
 	"concordat/node"
@@ -113,7 +111,10 @@ func (p *Process) runNode(ctx context.Context, c *config.Node, out *outputs.Log,
 		defer stop()
 		go watchPIDFile(ctx, c.Output.PID, stop)
 	}
-	cause := waitForShutdown(ctx, n, signals, c.IgnoreFirstTerm, log)
+	cause := (&shutdown{
+		node: n, signals: signals, ignoresFirst: c.IgnoreFirstTerm,
+		drainTimeout: c.Consensus.DrainTimeout.Duration, log: log,
+	}).wait(ctx)
 	log.Info("node stopping")
 	return errors.Join(requestRestart(".", cause), p.notifyManager("STOPPING=1"), n.Stop())
 }
@@ -124,6 +125,7 @@ type runningNode interface {
 	Failed() <-chan error
 	Notice()
 	CheckQuorum(context.Context) error
+	DeferStop() bool
 	Stop() error
 }
 
@@ -135,43 +137,4 @@ func startNode(o node.Options) (runningNode, error) {
 		return node.StartAuto(o)
 	}
 	return node.Start(o)
-}
-
-// ShutdownSignals returns the signals that stop a process. If it was started with nohup, to outlive
-// the terminal, a hangup is not one of them.
-func ShutdownSignals() []os.Signal {
-	end := []os.Signal{os.Interrupt, syscall.SIGTERM}
-	if !signal.Ignored(syscall.SIGHUP) {
-		end = append(end, syscall.SIGHUP)
-	}
-	return end
-}
-
-func waitForShutdown(ctx context.Context, n runningNode, signals <-chan os.Signal, ignoreFirst bool,
-	log *slog.Logger) error {
-	for {
-		select {
-		case <-ctx.Done():
-			announceStop(context.WithoutCancel(ctx), n, log)
-			return nil
-		case err := <-n.Failed():
-			return fmt.Errorf("the node cannot go on: %w", err)
-		case s := <-signals:
-			announceStop(ctx, n, log)
-			if s == syscall.SIGTERM && ignoreFirst {
-				ignoreFirst = false
-				log.Info("first SIGTERM: no longer ready, still serving")
-				continue
-			}
-			return nil
-		}
-	}
-}
-
-// announceStop makes the node unready, and logs an error if the service cannot go on without it.
-func announceStop(ctx context.Context, n runningNode, log *slog.Logger) {
-	n.Notice() // first, since asking the other nodes can take seconds
-	if err := n.CheckQuorum(ctx); err != nil {
-		log.Error("stopping this node breaks the quorum: it cannot rejoin as the same node, so the service needs a recovery unless enough other voters come back; see `concordat recover plan`", "err", err)
-	}
 }

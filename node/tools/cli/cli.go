@@ -21,6 +21,7 @@ import (
 	"concordat/node/tools/cli/follow"
 	"concordat/node/tools/cli/founding"
 	"concordat/node/tools/cli/gov"
+	"concordat/node/tools/cli/kubernetes"
 	"concordat/node/tools/cli/model"
 	"concordat/node/tools/cli/operate"
 	"concordat/node/tools/cli/recovery"
@@ -196,7 +197,7 @@ func (a *app) rootCmd() *cobra.Command {
 	root.SetHelpCommand(helpCmd(root))
 	root.AddCommand(founding.InitCommand(a.App, a.program.Builtins))
 	root.AddCommand(founding.JoinCommand(a.App), up.Command(a.App), imageCommand(a.App))
-	root.AddCommand(disclosure.Command(a.App))
+	root.AddCommand(disclosure.Command(a.App), kubernetes.Command(a.App))
 	groupCommands(root)
 	return root
 }

@@ -15,7 +15,7 @@ var helpGroups = []struct {
 	{"For users:", []string{"keygen", "login", "call", "register"}},
 	{"For members:", []string{"init", "join", "gov", "console", "upgrade", "follow", "roots"}},
 	{"For operators:", []string{
-		"up", "node", "status", "doctor", "backup", "recover", "enclave", "image",
+		"up", "node", "status", "doctor", "backup", "recover", "enclave", "image", "kubernetes",
 	}},
 	{"For auditors:", []string{"receipt", "ledger", "disclosure", "snapshot", "explore", "attest"}},
 }

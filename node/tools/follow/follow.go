@@ -191,6 +191,16 @@ func Open(ctx context.Context, o Options) (*Follower, error) {
 	return f, nil
 }
 
+// IsRunning reports whether a follower works in a folder now.
+func IsRunning(dir string) bool {
+	file, err := os.Open(filepath.Join(dir, stateFolder, lockName))
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	return !outputs.TryLock(file)
+}
+
 // lockFolder locks a folder. It refuses one in which another program keeps a ledger.
 func lockFolder(dir string) (*os.File, error) {
 	own := filepath.Join(dir, stateFolder)

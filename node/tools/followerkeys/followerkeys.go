@@ -107,6 +107,22 @@ func (f File) Generate(inForce string) (cert string, err error) {
 		atomicfile.Options{Mode: 0o600, DirSyncOptional: true})
 }
 
+// certifyFirst returns a certificate for a member's first key. That is the pending one if there is
+// one, since a pod may have it already.
+func (f File) certifyFirst() (cert string, err error) {
+	text, err := credential.Reader{}.ReadKey(f.pending())
+	if err != nil {
+		return f.Generate("")
+	}
+	key, err := keys.ParsePrivateKeyPEM(text)
+	if err != nil {
+		return f.Generate("")
+	}
+	made, err := keys.IdentityCert(rand.Reader, key, "follower",
+		keys.ValidForDays(time.Now(), certificateDays))
+	return string(made), err
+}
+
 // commitTimeout bounds the wait of Ensure for a majority of the nodes.
 const commitTimeout = 30 * time.Second
 
@@ -132,7 +148,7 @@ func Ensure(ctx context.Context, c *client.Client, m *client.Member, f File,
 		}
 		return f.Settle(status.Cert)
 	}
-	cert, err := f.Generate("")
+	cert, err := f.certifyFirst()
 	if err != nil {
 		return err
 	}

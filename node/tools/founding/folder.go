@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"concordat/ledger/base/atomicfile"
@@ -232,6 +233,9 @@ func (f *Folder) saveProfile() error {
 
 // pin keeps the certificate of the verified service.
 func (f *Folder) pin(serviceCert string) error {
+	if err := f.endFounding(); err != nil {
+		return err
+	}
 	return f.replaceFile(serviceCertFile, []byte(serviceCert))
 }
 
@@ -253,7 +257,13 @@ func (f *Folder) ServiceFingerprint() string {
 	return id
 }
 
-func (f *Folder) path(name string) string { return filepath.Join(f.dir, name) }
+// path finds the files of the node also after an export has moved them.
+func (f *Folder) path(name string) string {
+	if strings.HasPrefix(name+"/", NodeDir+"/") && IsExported(f.dir) {
+		return filepath.Join(f.dir, ExportDir, name)
+	}
+	return filepath.Join(f.dir, name)
+}
 
 func (f *Folder) exists(name string) bool {
 	_, err := os.Lstat(f.path(name))

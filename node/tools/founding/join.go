@@ -85,6 +85,10 @@ func (f *Folder) Join(ctx context.Context, inv *Invitation, at *Addresses, a Act
 	if f.IsComplete() {
 		return f.restoreNode(ctx, inv, at, a)
 	}
+	if own, err := f.NodeAddresses(); err == nil && at != nil && IsExported(f.dir) &&
+		own.RPC == at.RPC && own.Peer == at.Peer {
+		at = nil // the command is repeated, and the export has changed the node's files
+	}
 	s, err := f.newSession(inv, a)
 	if err != nil {
 		return err
@@ -186,6 +190,25 @@ func (f *Folder) Complete(ctx context.Context, inv *Invitation, a Actor) error {
 	return f.finish(s)
 }
 
+// AwaitOpening is Complete for a member who acts elsewhere. It sends no request.
+func (f *Folder) AwaitOpening(ctx context.Context, inv *Invitation, a Actor) error {
+	if err := f.CheckInvitation(inv); err != nil || f.IsComplete() {
+		return err
+	}
+	s, err := f.newSession(inv, a)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	if err := s.poll(ctx, 0, func(context.Context) error { return f.pin(s.serviceCert) }); err != nil {
+		return err
+	}
+	if err := s.poll(ctx, 0, s.checkOpen); err != nil {
+		return err
+	}
+	return f.finish(s)
+}
+
 // followerKeyStep returns the step that gives the member's follower a key of its own.
 func (f *Folder) followerKeyStep(s *session) func(context.Context) error {
 	return func(ctx context.Context) error {
@@ -239,7 +262,11 @@ func (f *Folder) newSession(inv *Invitation, a Actor) (*session, error) {
 	if pinned != "" {
 		known = append(known, f.Profile.URLs...)
 	}
-	return &session{Actor: a, reader: newReader(&inv.Charter, a, pinned), known: known}, nil
+	s := &session{Actor: a, reader: newReader(&inv.Charter, a, pinned), known: known}
+	if f.mustHandOver(inv) {
+		s.instructedDir = f.path(NodeDir)
+	}
+	return s, nil
 }
 
 // finish writes the profile last, so that an interruption leaves the founding to be completed.

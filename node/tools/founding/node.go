@@ -17,6 +17,7 @@ import (
 	"strings"
 
 	"concordat/node/attest/platform"
+	"concordat/node/boot"
 	"concordat/node/config"
 )
 
@@ -173,6 +174,8 @@ type nodeFiles struct {
 	others         []file
 	// trusted is the first content of the service's certificate, which the node keeps current.
 	trusted string
+	// instruction is the first content of that file, which the node and the folder end.
+	instruction boot.Instruction
 }
 
 // KeptSnapshots is files_cleanup.max_snapshots in a new folder. A backup can prove the newest
@@ -250,7 +253,7 @@ func (n *nodeFiles) setConfig(c *Charter, at Addresses, name string, section obj
 }
 
 func founderFiles(c *Charter, at Addresses, constitution string) nodeFiles {
-	var n nodeFiles
+	n := nodeFiles{instruction: toFound}
 	add := func(name, content string) string {
 		n.others = append(n.others, file{name: inNode(name), content: []byte(content)})
 		return inNode(name)
@@ -285,6 +288,9 @@ func joinerFiles(c *Charter, at Addresses, target, trusted string) nodeFiles {
 
 // writeNode writes the configuration last, so that no node starts with a part of its files.
 func (f *Folder) writeNode(n nodeFiles) error {
+	if IsExported(f.dir) {
+		return fmt.Errorf("this folder's node runs in Kubernetes: name no address; or, if that node is in no open service, uninstall its release, delete its volumes, and remove %s/", ExportDir)
+	}
 	key, err := readFile(f.path(operatorKeyFile))
 	if err != nil {
 		return fmt.Errorf("your operator's key: %w", err)
@@ -295,6 +301,10 @@ func (f *Folder) writeNode(n nodeFiles) error {
 	})
 	if n.trusted != "" && !f.exists(inNode(serviceCertFile)) {
 		files = append(files, file{name: inNode(serviceCertFile), content: []byte(n.trusted)})
+	}
+	if name := inNode(boot.InstructionName); n.instruction.Task != boot.Unstated &&
+		!f.HasNode() && !f.exists(name) {
+		files = append(files, file{name: name, content: n.instruction.Encode()})
 	}
 	existing, _ := readFile(f.path(NodeConfigFile)) // createFiles refuses an unreadable one
 	for _, earlier := range n.earlierConfigs {

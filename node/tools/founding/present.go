@@ -8,8 +8,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
+	"concordat/governance/features"
 	"concordat/governance/organisation"
 	"concordat/governance/snpfloor"
 	"concordat/governance/tables"
@@ -159,6 +161,18 @@ func (c *Code) setFrom(claims *attest.Claims) {
 
 // ListsProgram reports whether virtual nodes may run the program with a digest.
 func (p *Present) ListsProgram(digest string) bool { return slices.Contains(p.programs, digest) }
+
+// NodesObeyInstructions reports whether all trusted nodes ran a release after 0.5.0, which was the
+// first to declare its version.
+func (p *Present) NodesObeyInstructions() bool {
+	for _, seat := range p.seats {
+		s, declares := features.Declared(seat.Node)
+		if seat.Voting && (!declares || strings.HasPrefix(s.Version, "0.5.")) {
+			return false
+		}
+	}
+	return true
+}
 
 // Trusted returns the certificate that clients trust.
 func (p *Present) Trusted() []byte { return []byte(cmp.Or(p.Authority, p.ServiceCert)) }

@@ -1,6 +1,7 @@
 package founding
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,6 +49,8 @@ type session struct {
 	Actor
 	*reader
 	known []string // addresses of nodes, apart from those in the ledger
+	// instructedDir is the node's folder while that has an instruction for the founder's pod.
+	instructedDir string
 
 	client *client.Client // nil if there is no connection
 	remote *backup.Remote
@@ -96,6 +99,12 @@ func (s *session) refresh(ctx context.Context) error {
 		if err := s.readOrDisconnect(ctx); err == nil || errors.Is(err, ErrMismatch) {
 			return err
 		}
+	}
+	// If that fails, the next lines say whether the address answers, or the pod has the instruction.
+	if s.instructedDir != "" && s.pinned == "" &&
+		handOver(ctx, s.instructedDir, s.charter.Address) == nil {
+		s.instructedDir = ""
+		s.Say("your node's pod has the instruction to found the service")
 	}
 	var first error
 	urls := slices.Concat(s.known, s.urls())
@@ -181,6 +190,14 @@ func (s *session) activate(ctx context.Context) error {
 	}
 	id, err := s.client.Activate(ctx, s.Member)
 	return s.awaitCommit(ctx, id, err, "you are an active member now")
+}
+
+// checkOpen returns nil once the service is open.
+func (s *session) checkOpen(context.Context) error {
+	if s.isOpen() {
+		return nil
+	}
+	return &Waiting{cmp.Or(s.missing(), "the members' votes, which `concordat join INVITATION --wait` casts")}
 }
 
 // open takes the member's next step towards the opening, and returns nil once that has happened.

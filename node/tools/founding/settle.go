@@ -15,8 +15,6 @@ import (
 	"concordat/node/attest"
 	"concordat/node/attest/pin"
 	"concordat/node/client"
-	"concordat/node/config"
-	"concordat/node/transfer/catchup"
 )
 
 // Settle writes what the folder lacks for a verified service, and the profile last. It writes no
@@ -57,18 +55,24 @@ func (f *Folder) TrustedCert() (bundle []byte) {
 	return bundle
 }
 
-// settleNode tells the node all addresses, since any one of them may be down at its first start.
-func (f *Folder) settleNode(p *Present, at Addresses, urls []string) error {
-	var others []string
+// otherAddresses returns the addresses of URLs, without a node's own.
+func otherAddresses(urls []string, own string) (others []string) {
 	for _, url := range urls {
 		address := strings.TrimPrefix(url, "https://")
-		if _, _, err := splitAddress(address); err == nil && address != at.RPC &&
+		if _, _, err := splitAddress(address); err == nil && address != own &&
 			!slices.Contains(others, address) {
 			others = append(others, address)
 		}
 	}
-	hints := inNode(path.Join("ledger", catchup.SeatHintsName))
-	if err := f.replaceFile(hints, []byte(strings.Join(others, "\n")+"\n")); err != nil {
+	return others
+}
+
+func encodeHints(addresses []string) []byte { return []byte(strings.Join(addresses, "\n") + "\n") }
+
+// settleNode tells the node all addresses, since any one of them may be down at its first start.
+func (f *Folder) settleNode(p *Present, at Addresses, urls []string) error {
+	others := otherAddresses(urls, at.RPC)
+	if err := f.replaceFile(SeatHintsFile, encodeHints(others)); err != nil {
 		return err
 	}
 	if f.HasNode() {
@@ -85,13 +89,9 @@ func (f *Folder) settleNode(p *Present, at Addresses, urls []string) error {
 
 // NodeAddresses returns the addresses in the node's configuration.
 func (f *Folder) NodeAddresses() (*Addresses, error) {
-	text, err := readFile(f.path(NodeConfigFile))
+	c, _, err := f.ReadNodeConfig()
 	if err != nil {
 		return nil, err
-	}
-	c, _, err := config.Read(text)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", NodeConfigFile, err)
 	}
 	rpc, peer := mainInterface(c.Network.RPC), c.Network.NodeToNode
 	if rpc.Bind == "" {

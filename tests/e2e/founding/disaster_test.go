@@ -64,8 +64,7 @@ func TestAllDisksAreLost(t *testing.T) {
 	interrupted.WaitOutput("the public ledger is read")
 	interrupted.Kill()
 
-	alice.Node = alice.Start(start)
-	alice.Follower = alice.Node
+	alice.StartUp() // which obeys the instruction that the folder still has
 	alice.Node.WaitOutput("the public ledger is read")
 	first := alice.Start(approve)
 	bob.Run(approve).Exits(0).Prints("the service is open").
@@ -73,8 +72,9 @@ func TestAllDisksAreLost(t *testing.T) {
 	fixture.Equal(t, first.WaitExit(), 0)
 	carol.Run(approve).Exits(0).Prints("nothing to approve")
 	orgs.RunStep(t, list, steps[2])
-	alice.Node.WaitOutput("the other nodes are back")
 	awaitStatus(t, bob, "3 of 3 alive", "needs no person")
+
+	fixture.Equal(t, string(fixture.File(t, alice.Path("node/instruction"))), "none\n")
 
 	orgs.CutPower(list)
 	alice.Run(start).Exits(exitRefused).PrintsStderr("a later service")

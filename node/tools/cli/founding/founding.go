@@ -37,7 +37,7 @@ func InitCommand(base *cmdutil.App, offered native.Builtins) *cobra.Command {
 }
 
 // Complete finishes the founding for a profile that has an invitation, and returns the profile of
-// the open service.
+// the open service. A pod has no voting key, and only waits for the opening.
 func Complete(ctx context.Context, base *cmdutil.App, files credential.Reader,
 	p *profile.Profile) (*profile.Profile, error) {
 	f, err := founding.OpenFolder(filepath.Dir(p.Invitation), base.ProfileStore())
@@ -48,24 +48,39 @@ func Complete(ctx context.Context, base *cmdutil.App, files credential.Reader,
 	if err != nil {
 		return nil, err
 	}
-	actor, err := app{base}.newActor(f, inv, files)
+	if !f.IsOfPod() {
+		actor, err := app{base}.newActor(f, inv, files)
+		if err != nil {
+			return nil, err
+		}
+		return f.Profile, withExitCode(f.Complete(ctx, inv, actor))
+	}
+	observer, err := app{base}.newObserver(inv)
+	if err == nil {
+		observer.Member, err = client.VaultMember([]byte(f.Card.MemberCert), nil)
+	}
 	if err != nil {
 		return nil, err
 	}
-	return f.Profile, withExitCode(f.Complete(ctx, inv, actor))
+	return f.Profile, withExitCode(f.AwaitOpening(ctx, inv, observer))
 }
 
 func (a app) newActor(f *founding.Folder, inv *founding.Invitation,
-	files credential.Reader) (actor founding.Actor, err error) {
+	files credential.Reader) (founding.Actor, error) {
+	actor, err := a.newObserver(inv)
+	if err == nil {
+		actor.Member, err = loadMember(f.Profile, files)
+	}
+	return actor, err
+}
+
+// newObserver returns an actor without its member.
+func (a app) newObserver(inv *founding.Invitation) (actor founding.Actor, err error) {
 	actor.Say = func(text string) { fmt.Fprintln(a.Err, escape.Line(text)) }
 	if actor.Verifier, err = attest.NewVerifier(inv.Code.Allowed()); err != nil {
 		return actor, err
 	}
 	actor.PastVerifier, err = attest.NewPastVerifier(inv.Code.Allowed())
-	if err != nil {
-		return actor, err
-	}
-	actor.Member, err = loadMember(f.Profile, files)
 	return actor, err
 }
 

@@ -160,8 +160,10 @@ func (a app) runJoin(ctx context.Context, f *joinFlags, files credential.Reader,
 	}
 	code := a.adviseCode(ctx, folder, &inv.Code, actor.PastVerifier)
 	if f.wait && !folder.IsComplete() {
-		fmt.Fprintf(a.Err, "start your node in another terminal, unless it runs:\n  %s\n",
-			nodeCommands(&inv.Code))
+		if !founding.IsExported(".") {
+			fmt.Fprintf(a.Err, "start your node in another terminal, unless it runs:\n  %s\n",
+				nodeCommands(&inv.Code))
+		}
 		if err := folder.Complete(ctx, inv, actor); err != nil {
 			return err
 		}
@@ -189,6 +191,14 @@ func writeJoined(w io.Writer, folder *founding.Folder, code *founding.Code,
 	at *founding.Addresses) {
 	if id := folder.ServiceFingerprint(); id != "" {
 		fmt.Fprintf(w, "service fingerprint %s\n", id)
+	}
+	if founding.IsExported(".") {
+		next := "concordat kubernetes export  # and apply its Secret"
+		if !folder.IsComplete() {
+			next = "concordat join INVITATION --wait  # votes for the opening"
+		}
+		fmt.Fprintf(w, "%s has joined\n\nnext:\n  %s\n", folder.Card.Name, next)
+		return
 	}
 	if !folder.IsComplete() {
 		fmt.Fprintf(w, "the service is the one of the invitation, and %s is an active member\n",

@@ -46,6 +46,8 @@ type Rebuilt struct {
 	*founding.Present
 	// At is nil if the folder has no node.
 	At *founding.Addresses
+	// SignedAt is the time of the ledger's last signature.
+	SignedAt time.Time
 }
 
 // RunsOtherProgram reports whether nodes are virtual, and this program is not listed for them.
@@ -87,7 +89,7 @@ func (r *Rebuild) Run(ctx context.Context, a *cmdutil.App, c *cobra.Command,
 	}
 	at = r.withSeat(at, x.present.SeatOf(folder.Card.Identity))
 	describeCopy(a, x, folder.Card.Identity, isNew)
-	return &Rebuilt{folder, x.present, at}, folder.Settle(x.present, at, r.URLs)
+	return &Rebuilt{folder, x.present, at, x.head.Time}, folder.Settle(x.present, at, r.URLs)
 }
 
 // lockInterval is the time between two attempts to lock the folder.

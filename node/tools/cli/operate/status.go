@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/founding"
 	"concordat/node/tools/health"
 )
 
@@ -94,7 +96,9 @@ func (r *statusRunner) run(ctx context.Context) error {
 // loadTarget reads the files for each attempt, since a node that starts writes the certificate.
 func (r *statusRunner) loadTarget(ctx context.Context) (t health.Target, err error) {
 	t.Probe = r.probe
-	if r.memory != "none" {
+	isInPod := r.profile != nil && r.memory == r.profile.Memory &&
+		founding.IsExported(filepath.Dir(r.memory))
+	if r.memory != "none" && !isInPod {
 		t.Memory = r.memory
 	}
 	t.ServiceCert, err = cmdutil.ReadServiceCert(r.service.Cert)

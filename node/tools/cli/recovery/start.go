@@ -11,17 +11,17 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"concordat/ledger/base/retry"
-	"concordat/node/client"
-	"concordat/node/recovery/readiness"
+	"concordat/ledger/keys"
+	"concordat/node/attest/platform"
+	"concordat/node/boot"
 	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/founding"
 	"concordat/node/tools/cli/up"
+	folders "concordat/node/tools/founding"
 	"concordat/node/tools/nodeline"
 	"concordat/node/tools/recoveryplan"
 )
@@ -30,6 +30,8 @@ type startFlags struct {
 	backupFlags
 	atLeast []string
 	keyring keyringFlags
+	// startsNothing is --no-start.
+	startsNothing bool
 }
 
 func (a app) startCmd() *cobra.Command {
@@ -42,9 +44,10 @@ func (a app) startCmd() *cobra.Command {
 			"It audits BACKUP, which may also be a follower's folder. The root that your member once signed proves whose ledger\n" +
 			"that is. It writes what your folder lacks, with the node's addresses from the ledger unless you name others. If your\n" +
 			"node or follower still has a longer ledger, it takes that. If anything at hand goes further still, it says whom the\n" +
-			"recovery brings back. It then runs node and follower as `concordat up` does.\n\n" +
-			"Each member then runs `concordat recover approve BACKUP`, and the other organisations `concordat up`. Until the service\n" +
-			"has opened, repeat this command after any interruption. Exit code 4: the backup failed a check.",
+			"recovery brings back. It then writes the instruction to recover into node/, and runs node and follower as\n" +
+			"`concordat up` does. The node obeys that instruction at every start until the service has opened, however you run it.\n\n" +
+			"Each member then runs `concordat recover approve BACKUP`, and the other organisations `concordat up`. Exit code 4:\n" +
+			"the backup failed a check.",
 		Example: "  concordat recover start /mnt/backup\n" +
 			"  concordat recover start /mnt/backup --at-least 2.4711 --address new.example.com:8000",
 		Args: cmdutil.AtLeastOne("the location of the backup"),
@@ -55,6 +58,9 @@ func (a app) startCmd() *cobra.Command {
 			}
 			if err := up.ValidateFlags(c); err != nil {
 				return err
+			}
+			if folders.IsExported(".") {
+				return cmdutil.Usagef("this folder's node runs in Kubernetes: run `concordat kubernetes export --recover`")
 			}
 			ctx, stop := cmdutil.CancelOnSignal(c.Context())
 			defer stop()
@@ -71,6 +77,8 @@ func (a app) startCmd() *cobra.Command {
 		"weaker evidence to accept beyond what members listed, as for concordat follow")
 	c.Flags().StringArrayVar(&f.atLeast, "at-least", nil,
 		"what is known to be committed, as for recover plan; may be repeated")
+	c.Flags().BoolVar(&f.startsNothing, "no-start", false,
+		"only write the folder, for a node that systemd runs")
 	f.keyring.addDirFlag(c)
 	f.keyring.addLossFlag(c)
 	return c
@@ -82,6 +90,9 @@ type start struct {
 	cmd      *cobra.Command
 	flags    *startFlags
 	nodeLine []string
+	known    recoveryplan.Options
+	// isInPod: the node is of the same image as this program.
+	isInPod bool
 	// copy is the backup, and then the folder to which it was restored.
 	copy   string
 	folder *founding.Rebuilt
@@ -89,10 +100,6 @@ type start struct {
 }
 
 func (s *start) run(ctx context.Context) error {
-	known, err := (&planFlags{atLeast: s.flags.atLeast, keyring: s.flags.keyring}).loadOptions()
-	if err != nil {
-		return err
-	}
 	scratch, err := makeScratchDir(s.cmd)
 	if err != nil {
 		return err
@@ -105,21 +112,82 @@ func (s *start) run(ctx context.Context) error {
 		return err
 	}
 	if s.isMachine() {
-		return s.prepareMachine(ctx, known)
+		return s.prepareMachine(ctx)
 	}
 	site, err := up.Open(s.App, s.cmd, ".", s.nodeLine)
 	if err != nil {
 		return err
 	}
 	defer site.Close()
-	if err := s.prepareLedger(ctx, known); err != nil {
+	if err := s.prepareLedger(ctx); err != nil {
 		return err
 	}
-	if err := cmp.Or(s.best.Keyring.CopyTo(nodeKeyringDir()), os.RemoveAll(scratch)); err != nil {
+	if err := cmp.Or(s.instruct("."), os.RemoveAll(scratch)); err != nil {
 		return err
+	}
+	if s.flags.startsNothing {
+		return s.printPrepared(".", "wrote node/: its node begins the recovery at its next start, however you run it\n")
 	}
 	s.writeNext(s.Err)
-	return s.runSite(ctx, site)
+	if s.isEarlierRelease() {
+		return site.Run(ctx, s.earlierFirstBoot(ctx))
+	}
+	return site.Run(ctx, nil)
+}
+
+// instruct gives the node of a folder the keyring, and then the instruction to recover.
+func (s *start) instruct(dir string) error {
+	if err := s.best.Keyring.CopyTo(filepath.Join(dir, nodeKeyringDir())); err != nil {
+		return err
+	}
+	if s.isEarlierRelease() {
+		return s.instructEarlierRelease(dir)
+	}
+	previous, err := keys.ParseCertPEM([]byte(s.best.Service.Certificate))
+	if err != nil {
+		return err
+	}
+	i := boot.Instruction{Task: boot.RecoverTask, Previous: previous}
+	return i.Write(filepath.Join(dir, folders.NodeDir))
+}
+
+// isMachine reports whether the node runs from a data disk.
+func (s *start) isMachine() bool {
+	line, on := nodeline.Line(s.nodeLine), s.folder.Code.Platform
+	if len(line) == 0 {
+		line = nodeline.Folder(".").Peek()
+	}
+	return line.RunsImage() || len(line) == 0 && on != platform.Virtual && on != platform.SGX
+}
+
+// prepareMachine instructs a copy of the node's folder. No node runs on the folder's own files, so
+// none would end the instruction there, or let the keyring expire.
+func (s *start) prepareMachine(ctx context.Context) error {
+	if err := s.prepareLedger(ctx); err != nil {
+		return err
+	}
+	dir, err := copyNodeFolder()
+	if err == nil {
+		err = s.instruct(dir)
+	}
+	if err != nil {
+		return err
+	}
+	advice := fmt.Sprintf("wrote %s: run `concordat image disk` there, boot that disk, and delete %[1]s\n", dir)
+	if s.isEarlierRelease() {
+		advice += "when the other nodes are back, replace that disk with one from this folder, and delete it\n"
+	}
+	if s.best.Keyring != nil {
+		advice += "no later erasure reaches the keyring in a copy that stays\n"
+	}
+	return s.printPrepared(dir, advice)
+}
+
+func (s *start) printPrepared(dir, advice string) error {
+	return s.Print(map[string]string{"folder": dir}, func(w io.Writer) {
+		fmt.Fprint(w, advice)
+		s.writeNext(w)
+	})
 }
 
 func (s *start) writeNext(w io.Writer) {
@@ -129,23 +197,12 @@ func (s *start) writeNext(w io.Writer) {
 		"and then each other organisation:\n  concordat up\n\n", s.best.LastSigned, s.folder.At.RPC)
 }
 
-func (s *start) runSite(ctx context.Context, site *up.Site) error {
-	return site.Run(ctx, &up.FirstBoot{
-		Args: []string{
-			"--set", "command.type=Recover",
-			"--set", "command.recover.previous_service_identity_file=" + previousCertFile,
-		},
-		AwaitEnd: s.awaitOthers,
-		OnExit: func(err error) error {
-			if hasLaterService(ctx, s.best.Services) {
-				return nil
-			}
-			return fmt.Errorf("%w; the service has not opened, so run this command again", err)
-		},
-	})
-}
-
-func (s *start) readBackup(ctx context.Context, scratch string) error {
+// readBackup audits the backup, and rebuilds the folder.
+func (s *start) readBackup(ctx context.Context, scratch string) (err error) {
+	s.known, err = (&planFlags{atLeast: s.flags.atLeast, keyring: s.flags.keyring}).loadOptions()
+	if err != nil {
+		return err
+	}
 	place, err := s.flags.place.Open(ctx, s.App, s.copy, scratch)
 	if err != nil {
 		return err
@@ -175,55 +232,19 @@ func (s *start) checkNode(ctx context.Context) error {
 	if url := s.folder.FindOpenNode(ctx); url != "" {
 		return cmdutil.Refused(fmt.Errorf("the service still answers at %s: join it with `concordat up`, or have that node stopped first", url))
 	}
-	here := nodeline.Folder(".")
-	hasLine := len(s.nodeLine) > 0 || here.Has(nodeline.File) || here.Has(nodeline.Enclave)
 	switch code := s.folder.Code; {
 	case s.folder.At == nil:
 		return cmdutil.Usagef("the ledger has no node of your operator: say where others reach yours with --address HOST:PORT")
-	case !hasLine && s.folder.RunsOtherProgram():
+	case s.flags.startsNothing && s.isEarlierRelease() && !s.isMachine():
+		return cmdutil.Usagef("the nodes of this backup ran 0.5.0 or earlier, which obeys no instruction: leave --no-start out")
+	case !s.hasNodeLine() && s.folder.RunsOtherProgram():
 		return cmdutil.Refused(fmt.Errorf("the backup does not list this program: name the one with the host data %s, by adding -- PROGRAM --config node/config.json", code.HostData))
 	}
 	return nil
 }
 
-const (
-	// minNodesToRestart is the smallest group that goes on while one node restarts.
-	minNodesToRestart = 3
-	// readyPolls is how many polls in a row must find such a group, readyInterval apart.
-	readyPolls    = 3
-	readyInterval = 500 * time.Millisecond
-)
-
-// awaitOthers returns when the service can spare the node that began it. That node takes no part
-// in a later recovery until it has started again as an ordinary one.
-func (s *start) awaitOthers(ctx context.Context) {
-	for ready := 0; ready < readyPolls; {
-		if retry.Sleep(ctx, readyInterval) != nil {
-			return
-		}
-		ready++
-		if !s.folder.IsInRule(s.folder.Card.Identity) || !canSpareNode(s.fetchReadiness(ctx)) {
-			ready = 0
-		}
-	}
-	fmt.Fprintln(s.Err, "the other nodes are back, so yours starts again as an ordinary one; from now on run `concordat up`")
-}
-
-// fetchReadiness returns an empty report until the service is open.
-func (s *start) fetchReadiness(ctx context.Context) (r readiness.Report) {
-	c, err := client.New(client.Options{
-		URL: "https://" + s.folder.At.RPC, ServiceCert: s.folder.TrustedCert(),
-	})
-	if err != nil {
-		return r
-	}
-	defer c.Close()
-	_ = c.GetJSON(ctx, "/gov/recovery/readiness", &r)
-	return r
-}
-
-func canSpareNode(r readiness.Report) bool {
-	isSilent := func(n readiness.Node) bool { return n.Command == "" }
-	return len(r.Nodes) >= minNodesToRestart && r.ReplacementsLeft > 0 &&
-		!slices.ContainsFunc(r.Nodes, isSilent)
+// hasNodeLine reports whether the command line or the folder names the node's program.
+func (s *start) hasNodeLine() bool {
+	here := nodeline.Folder(".")
+	return len(s.nodeLine) > 0 || here.Has(nodeline.File) || here.Has(nodeline.Enclave)
 }

@@ -30,10 +30,11 @@ func writeFiles(t *testing.T, files map[string]string) {
 	}
 }
 
-func TestAMachineRecoversFromACopyOfTheFolder(t *testing.T) {
+func TestAnEarlierImageRecoversFromACopyOfTheFolder(t *testing.T) {
 	const config = `{"command": {"type": "Auto", "recover": {}}}`
 	writeFiles(t, map[string]string{"node/config.json": config, "node/ledger/ledger_1": "entries"})
-	dir := fixture.Must(writeRecoveringFolder())(t)
+	dir := fixture.Must(copyNodeFolder())(t)
+	fixture.Check(t, configureRecovery(filepath.Join(dir, "node/config.json")))
 	fixture.Contains(t, string(fixture.File(t, dir, "node/config.json")), `"type": "Recover"`)
 	fixture.Contains(t, string(fixture.File(t, dir, "node/config.json")), previousCertFile)
 	fixture.Equal(t, string(fixture.File(t, dir, "node/ledger/ledger_1")), "entries")

@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"concordat/ledger/base/atomicfile"
 	"concordat/ledger/chunk"
@@ -25,10 +24,11 @@ import (
 )
 
 const (
-	nodeLedgerDir    = founding.NodeDir + "/ledger"
-	previousCertFile = founding.NodeDir + "/previous_service_cert.pem"
-	keyringFolder    = "keyring"
+	nodeLedgerDir = founding.NodeDir + "/ledger"
+	keyringFolder = "keyring"
 )
+
+var errLaterService = errors.New("your node has a later service than this backup: run `concordat up`; only if that one is lost too, name your follower's folder as the backup")
 
 // nodeKeyringDir returns the folder in which the organisation's node has its keyring.
 func nodeKeyringDir() string {
@@ -72,13 +72,14 @@ func (s *start) listCopies() (dirs []string, err error) {
 
 // prepareLedger makes the checks of `recover plan` with the follower's memory, and gives the node
 // the best copy.
-func (s *start) prepareLedger(ctx context.Context, o recoveryplan.Options) error {
+func (s *start) prepareLedger(ctx context.Context) error {
+	o := s.known
 	files, err := chunk.OpenDir(filepath.Join(s.copy, "ledger"))
 	if err != nil {
 		return err
 	}
 	if hasLaterService(ctx, lineage.ReadLedger(files)) {
-		return cmdutil.Refused(errors.New("your node has a later service than this backup: run `concordat up`; only if that one is lost too, name your follower's folder as the backup"))
+		return cmdutil.Refused(errLaterService)
 	}
 	dirs, err := s.listCopies()
 	if err != nil {
@@ -138,8 +139,16 @@ func (s *start) placeFiles(ctx context.Context) error {
 			return err
 		}
 	}
-	return atomicfile.Write(previousCertFile, strings.NewReader(s.best.Service.Certificate),
-		atomicfile.Options{Mode: 0o644, DirSyncOptional: true})
+	return nil
+}
+
+// copyNodeFolder returns a new folder with a copy of the node's.
+func copyNodeFolder() (string, error) {
+	dir, err := os.MkdirTemp(".", "recovery-")
+	if err != nil {
+		return "", err
+	}
+	return dir, os.CopyFS(filepath.Join(dir, founding.NodeDir), os.DirFS(founding.NodeDir))
 }
 
 // replaceLedger keeps the node's former files in a new folder beside its ledger.

@@ -100,6 +100,9 @@ func Open(a *cmdutil.App, c *cobra.Command, dir string, nodeLine []string) (*Sit
 	if dir, err = filepath.Abs(dir); err != nil {
 		return nil, err
 	}
+	if founding.IsExported(dir) {
+		return nil, cmdutil.UsageError(founding.ErrExported)
+	}
 	s := &Site{
 		timing: defaultTiming, app: a, dir: dir, nodeLine: nodeLine, isLineNew: len(nodeLine) > 0,
 	}
@@ -126,6 +129,11 @@ func Open(a *cmdutil.App, c *cobra.Command, dir string, nodeLine []string) (*Sit
 
 // Close unlocks the folder.
 func (s *Site) Close() { _ = s.lock.Close() } // nothing was written
+
+// IsRunning reports whether a folder is up, or its node with this configuration runs.
+func IsRunning(dir string, c *config.Node) bool {
+	return isLocked(filepath.Join(dir, lockFile)) || isLocked(config.Folder(dir).Path(c.Output.PID))
+}
 
 func isLocked(path string) bool {
 	f, err := os.Open(path)
@@ -171,7 +179,8 @@ func (s *Site) readFollower(flags []string) error {
 	return s.app.ProfileStore().CheckFolder(s.dir, p)
 }
 
-// FirstBoot is a start of the node that differs from all later ones.
+// FirstBoot is a start of the node that differs from all later ones. Only a node of 0.5.0 or
+// earlier needs one, since it obeys no instruction in its folder.
 type FirstBoot struct {
 	// Args follow the node's command.
 	Args []string
