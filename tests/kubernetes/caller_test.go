@@ -55,8 +55,8 @@ func (c *caller) check() {
 	list := fmt.Sprint(c.committed)
 	c.run(`for n in ` + list[1:len(list)-1] + `; do
 		concordat call /app/notes/n$n --as dave | grep -F "note $n." >/dev/null || { echo "$n is lost"; false; }
-		id=$(concordat receipt verify receipt-$n.json --service-cert ca_cert.pem | grep -om1 'transaction [0-9.]*[0-9]')
-		concordat call "/node/tx?transaction_id=${id#* }" --as dave | grep -w Committed >/dev/null ||
-			{ echo "the $id of note $n is not in the ledger"; false; }
+		id=$(concordat receipt verify receipt-$n.json --service-cert ca_cert.pem | sed -n '1s/.* //p')
+		concordat call "/node/tx?transaction_id=$id" --as dave | grep -w Committed >/dev/null ||
+			{ echo "the transaction $id of note $n is not in the ledger"; false; }
 	done`)
 }

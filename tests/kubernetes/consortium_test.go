@@ -94,16 +94,16 @@ func (c *consortium) checkKeys() {
 }
 
 func (c *consortium) configure() {
-	const logsRequests = "kubectl -n ledger logs ledger-0 -c node | grep -c 'level=INFO'"
+	const isJSON = "kubectl -n ledger logs ledger-0 -c node --tail 1 | jq -e .msg"
+	c.bob.refuse(isJSON, "parse error")
 	c.runSection("## Change the configuration")
-	c.bob.run(logsRequests)
-	c.alice.refuse(logsRequests, "0")
+	c.bob.run(isJSON)
 }
 
 // breakAndRepair breaks each part of Bob's release in turn.
 func (c *consortium) breakAndRepair() {
 	const test = "helm test ledger -n ledger"
-	c.bob.run(install + "--set config.loging.host_level=Info")
+	c.bob.run(install + "--set config.loging.format=Text")
 	c.bob.await("kubectl -n ledger logs ledger-0 -c prepare | grep loging")
 	c.bob.refuse(test, "ledger-test-node")
 	c.runSection("### Repair a broken release")

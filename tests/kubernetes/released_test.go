@@ -152,7 +152,9 @@ func TestAFoundingReleaseGoesOn(t *testing.T) {
 	s.foundByValues(lines, "8001", func() {})
 
 	useCurrent()
-	s.run(inCluster + "concordat gov upgrade --vote" + asAlice)
+	for range 2 {
+		s.run(inCluster + "concordat gov upgrade --vote" + asAlice)
+	}
 	s.run(blocks(t, "KUBERNETES.md", "### A release that founded its service")[0].Script)
 	s.awaitVoters()
 	fixture.Equal(t, s.get("statefulset/ledger", "{.status.updatedReplicas}"), "3", "upgraded pods")

@@ -82,6 +82,8 @@ func (g *group) remove() {
 				done`)
 			g.t.Logf("the cluster of %s:\n%s", s.name, out)
 		}
+	}
+	for _, s := range g.sites {
 		s.run(`kubectl -n ledger delete cronjobs,jobs,statefulsets --all --cascade=orphan
 			kubectl -n ledger delete pods --all --grace-period=1 --wait=false`)
 	}
@@ -105,7 +107,7 @@ func (s *site) adapt(lines string) string {
 		".ledger.svc", "."+s.namespace+".svc",
 		"-f site.yaml", "-f site.yaml -f ../test.yaml",
 		"concordat join ", "concordat join --yes ",
-		"gov vote ID", "gov vote "+s.proposal,
+		" ID\n", " "+s.proposal+"\n",
 		"drain WORKER", "drain worker --pod-selector example.com/owner="+s.name,
 		"WORKER", "worker",
 	).Replace(lines)

@@ -12,7 +12,7 @@ ports: {rpc: 8000, node: 8001}
 image: {repository: concordat, tag: "", digest: "", pullPolicy: IfNotPresent, command: []}
 imagePullSecrets: []    # [{name: registry}]
 
-# Changes of the node's configuration, such as {logging: {host_level: Info}}.
+# Changes of the node's configuration, such as {logging: {format: Json}}.
 config: {}
 
 # The node's pod. A volume keeps the size with which it was installed.
