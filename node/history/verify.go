@@ -45,10 +45,12 @@ func (c *Cache) VerifyFile(first ledger.Seqno, walk func(func(raw []byte) error)
 		leaves, last, next = append(leaves, t.Entry.Leaf()), t, next+1
 		return nil
 	})
-	switch {
+	switch committed := c.cfg.Committed().Seqno; {
 	case err != nil || last == nil:
 		return err
-	case next <= c.cfg.Committed().Seqno:
+	// A node that has just joined may tell of no commit yet. The last file before a recovery has no
+	// flag at its end, and must not look damaged for that.
+	case next <= committed || committed < first:
 		return c.verifyByNextFile(leaves, next, last.IsSig)
 	case last.Entry.Header.Flags&ledger.FlagChunkAfter == 0:
 		return fmt.Errorf("entry %d does not end a file: %w", next-1, ErrDamaged)
