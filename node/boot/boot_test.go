@@ -68,7 +68,7 @@ func TestTheNextNodeKnowsWhichSuccessorToPassOver(t *testing.T) {
 	fixture.Equal(t, d.Action, GiveUp)
 
 	b := newIdleBoot(t, "")
-	setback, again := b.Setback(b.carryOut(d))
+	setback, again := b.Setback(b.carryOut(t.Context(), d))
 	fixture.Equal(t, again, true)
 	fixture.Equal(t, setback.Refusal.Service, "m")
 }

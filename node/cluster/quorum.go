@@ -85,7 +85,7 @@ func (c *Channels) Ping(ctx context.Context, nodeID string) error {
 // unaryCall is a method of peer.Manager that returns a whole response.
 type unaryCall func(context.Context, peer.Address, peer.Kind, []byte) ([]byte, error)
 
-// pingNode reports whether a node stops or is stalled.
+// pingNode reports whether a node stops, is stalled, or takes no part in consensus yet.
 func (c *Channels) pingNode(ctx context.Context, nodeID string,
 	call unaryCall) (unfit bool, err error) {
 	a, ok := c.findAddress(nodeID)
@@ -94,14 +94,16 @@ func (c *Channels) pingNode(ctx context.Context, nodeID string,
 	}
 	response, err := call(ctx, a, peer.KindPing, nil)
 	if _, refused := errors.AsType[*peer.RemoteError](err); refused {
-		return false, nil // a node of an older release, which is alive
+		// It is alive. An older release knows no ping, and a joining node may not know this one yet.
+		return !isUnknownCall(err), nil
 	}
 	return len(response) > 0, err
 }
 
 func (c *Channels) handlePing(context.Context, *channel.Remote, peer.Level,
 	[]byte) ([]byte, error) {
-	if c.stopping.Load() || c.IsStalled() {
+	// A node is a voter from the entry that trusts it, and only then begins to catch up.
+	if c.stopping.Load() || c.cfg.Ledger() == nil || c.IsStalled() {
 		return []byte{1}, nil
 	}
 	return nil, nil

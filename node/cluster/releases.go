@@ -77,14 +77,19 @@ func (c *Cluster) askRelease(ctx context.Context, m *membership.Member) string {
 	})
 }
 
+// isUnknownCall reports whether a node has answered that it knows no call of that kind.
+func isUnknownCall(err error) bool {
+	remote, ok := errors.AsType[*peer.RemoteError](err)
+	return ok && strings.Contains(remote.Text, "are not served here") // all releases say so
+}
+
 func findRelease(call func(peer.Kind) error) string {
 	for _, first := range firstCalls {
 		err := call(first.kind)
 		if err == nil {
 			return first.release
 		}
-		remote, ok := errors.AsType[*peer.RemoteError](err)
-		if !ok || !strings.Contains(remote.Text, "are not served here") { // all releases say so
+		if !isUnknownCall(err) {
 			return ""
 		}
 	}

@@ -64,7 +64,7 @@ const (
 	KindModel Kind = 14
 	// request: the same; response: one byte if this node has a good copy, else nothing
 	KindHasModel Kind = 15
-	KindPing     Kind = 16 // response: one byte if this node stops or is stalled, else nothing
+	KindPing     Kind = 16 // response: one byte if this node stops, stalls or joins, else nothing
 	KindStopped  Kind = 17 // the caller has stopped, and gives up its seat
 	// request: the caller's published address; response: why no channel opens there, else nothing
 	KindDialBack Kind = 18

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/revision"
 	"concordat/tests/service"
@@ -41,4 +42,20 @@ func TestTheFourthReleaseReadsABackup(t *testing.T) {
 	runReleased("recover", "plan", restored, "--at-least", run.Last)
 	_, out := service.Run(t, "ledger", "verify", filepath.Join(to.name, "ledger"))
 	fixture.Contains(t, out, "lacks the newest transactions of its backup")
+}
+
+// The backup lists only the program of 0.5.0, which obeys no instruction in its folder.
+func TestRecoverStartRunsTheFifthReleasesNode(t *testing.T) {
+	alice := orgs.New(t, "alice")[0]
+	fifth := fixture.Must(revision.Build(fixture.Root(t), revision.Fifth, "./node/cmd/concordat"))(t)
+	alice.Program = fifth
+	orgs.Found(t, orgs.By(alice))
+	alice.Run("concordat backup run ../backup").Exits(0)
+	orgs.CutPower([]*orgs.Org{alice})
+
+	alice.Program = ""
+	node := " -- " + fifth + " node --config node/config.json"
+	alice.Run("concordat recover start ../backup --no-start" + node).Fails().PrintsStderr("0.5.0")
+	alice.Start("concordat recover start ../backup" + node).WaitOutput("the public ledger is read")
+	alice.Run("concordat recover approve").Exits(0).Prints("the service is open")
 }

@@ -130,6 +130,14 @@ func awaitAllWell(t *testing.T, all []*release, recoveries uint64) {
 	awaitStatus(t, workstations[0], "all is well", "3 of 3 alive", "needs no person")
 }
 
+// pass has Alice and Bob vote for an action, and returns the transaction of the decision.
+func pass(all []*release, action string) string {
+	id := all[0].workstation.Run("concordat gov new " + action + " --vote --output id").Exits(0).Out
+	out := all[1].workstation.Run("concordat gov vote " + strings.TrimSpace(id) + " --url https://" +
+		all[0].workstation.Address).Exits(0).Prints("Accepted").Out
+	return regexp.MustCompile(`transaction ([\d.]+)`).FindStringSubmatch(out)[1]
+}
+
 const voteLine = "concordat join accepted.json --wait"
 
 func foundInPods(t *testing.T) (all []*release) {
@@ -216,7 +224,7 @@ func checkDrain(t *testing.T, all []*release) {
 		first, second = second, first
 	}
 	second.node.Node.WaitOutput("waits with its stop")
-	all[0].workstation.Run("concordat gov new trigger_snapshot --vote").Exits(0).Prints("committed")
+	pass(all, "trigger_snapshot")
 	fixture.Equal(t, second.node.Node.HasExited(), false)
 	first.startNode()
 	fixture.Equal(t, second.node.Node.WaitExit(), 0)
@@ -224,16 +232,17 @@ func checkDrain(t *testing.T, all []*release) {
 	second.startNode()
 
 	first.follower.Follower.Kill()
+	first.follower.Run("concordat follow status --running --timeout 1s").Fails().
+		PrintsStderr("writes no status")
 	first.startFollower()
-	first.follower.Follower.WaitOutput("msg=")
+	first.follower.Run("concordat follow status --running").Prints("verified up to")
 	first.follower.WaitFollowing()
 	awaitAllWell(t, all, 0)
 }
 
 func checkAllVolumesLost(t *testing.T, all []*release) {
 	alice, bob := all[0], all[1]
-	out := alice.workstation.Run("concordat gov new trigger_ledger_chunk --vote").Exits(0).Out
-	last := regexp.MustCompile(`transaction ([\d.]+)`).FindStringSubmatch(out)[1]
+	last := pass(all, "trigger_ledger_chunk")
 	for _, r := range []*release{bob, alice} {
 		r.runJob("concordat backup run " + r.backup).Exits(0)
 	}

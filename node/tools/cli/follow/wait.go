@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -17,12 +18,37 @@ import (
 type waitFlags struct {
 	cmdutil.WaitFlags
 	reached string
+	running bool
 }
 
 func (f *waitFlags) addFlags(c *cobra.Command) {
 	c.Flags().StringVar(&f.reached, "reached", "",
 		"exit code 5 unless the follower remembers the ledger up to the seqno of this transaction")
+	c.Flags().BoolVar(&f.running, "running", false,
+		"wait until the follower writes its next status, which takes ten seconds at most; exit code 5 after --timeout")
 	f.AddFlags(c, "the follower remembers a root, or has --reached a transaction")
+}
+
+// waitRunning returns an error unless the follower in dir writes a status, if the flags ask for
+// that. The last status of a follower that has just died would still look current.
+func (f *waitFlags) waitRunning(ctx context.Context, dir string) error {
+	if !f.running {
+		return nil
+	}
+	readTime := func() (at time.Time) {
+		if s, err := follow.MemoryIn(dir).Status(); err == nil { // a running one writes it anew
+			at = s.At
+		}
+		return at
+	}
+	first, wait := readTime(), f.WaitFlags
+	wait.Wait = true
+	return wait.Poll(ctx, func(context.Context) error {
+		if at := readTime(); at.IsZero() || at.Equal(first) {
+			return cmdutil.Behind(fmt.Errorf("the follower in %s writes no status: see its log, and start it again", dir))
+		}
+		return nil
+	})
 }
 
 // waitReached returns an error unless the follower in dir has come as far as the flags ask.

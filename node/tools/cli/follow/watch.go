@@ -101,6 +101,9 @@ func (a app) statusCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if err := wait.waitRunning(c.Context(), dir); err != nil {
+				return err
+			}
 			if err := wait.waitReached(c.Context(), dir); err != nil {
 				return err
 			}
