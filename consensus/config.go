@@ -229,6 +229,9 @@ type SubmitOptions struct {
 	// Awaited says that a client waits for the commit and must not wait for a token; see
 	// Config.SigRate.
 	Awaited bool
+	// Queued is the number of further writes that wait for their turn. They share a signature with
+	// this one if they come soon.
+	Queued int
 	// StartsChunk begins a new chunk with the entry: for the first entry of a recovered service.
 	StartsChunk bool
 	// View, unless 0, is the only view in which the transaction may be sequenced. It is for one

@@ -20,6 +20,7 @@ func (r *Replica) Submit(tx *kv.Tx, o SubmitOptions) (ledger.TxID, error) {
 		Tx: tx, Writes: writes, Claims: o.Claims, Stamp: o.Stamp, Size: ledger.EntrySize(writes),
 		ForceChunk: o.ForceChunk, ForceSnapshot: o.ForceSnapshot, StartsChunk: o.StartsChunk,
 		Awaited: o.Awaited, CaughtUp: r.cfg.CaughtUp, View: o.View, Answer: o.Answer,
+		Queued: o.Queued,
 	}
 	switch {
 	case len(writes) == 0:

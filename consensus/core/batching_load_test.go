@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"concordat/tests/fixture"
 )
 
 // loadModel runs a core in simulated time, with clients that wait for commit.
@@ -14,6 +16,8 @@ type loadModel struct {
 	sequenced []time.Duration // the arrivals of uncommitted writes
 	commits   []time.Duration // when the segments in jobs will be committed
 	latencies []time.Duration
+	// reportsQueue has each write say how many further ones have arrivals.
+	reportsQueue bool
 	// onCommit is called with the number of answered clients.
 	onCommit func(answered int)
 }
@@ -37,7 +41,12 @@ func (m *loadModel) runSegments(n int) {
 		}
 		for len(m.arrivals) > 0 && m.arrivals[0] <= m.now {
 			m.sequenced, m.arrivals = append(m.sequenced, m.now), m.arrivals[1:]
-			m.submitAwaited(1)
+			r := Request{Awaited: true}
+			if m.reportsQueue {
+				r.Queued = len(m.arrivals)
+			}
+			fixture.Must(m.submit("m", "k", "v", r))(m.t)
+			m.seal(-1)
 		}
 		m.core.Wake(m.now)
 		m.takeEffects()
@@ -134,6 +143,45 @@ func TestStreamOfWritesIsNotTakenForACrowd(t *testing.T) {
 		const open = modelCommitTime + maxResubmitDelay
 		if median > modelCommitTime+open*11/20 || p99 > modelCommitTime+open*11/10 {
 			t.Errorf("%v writes a second: median %v, 99th percentile %v", perSecond, median, p99)
+		}
+	}
+}
+
+// startHotKey starts clients whose writes run one after another, and lets them settle.
+func startHotKey(t *testing.T, clients int, each time.Duration) *loadModel {
+	m := newLoadModel(t)
+	m.reportsQueue = true
+	m.onCommit = func(answered int) { m.queueWrites(answered, 0, each) }
+	m.onCommit(clients)
+	m.runSegments(10)
+	m.perSegment, m.latencies = nil, nil
+	return m
+}
+
+// The writers of a hot key share signatures, and the key is never idle.
+func TestQueuedWritesShareASignature(t *testing.T) {
+	const each = 300 * time.Microsecond
+	m := startHotKey(t, 64, each)
+	from := m.now
+	m.runSegments(20)
+	if slices.Min(m.perSegment) < 48 {
+		t.Errorf("signatures covered %v of 64 clients", m.perSegment)
+	}
+	if took, busy := m.now-from, time.Duration(len(m.latencies))*each; took > busy*21/20 {
+		t.Errorf("%v of work took %v", busy, took)
+	}
+}
+
+// A queue that is long, or whose handlers are slow, delays a commit only for a bounded time.
+func TestAQueueDoesNotHoldACommit(t *testing.T) {
+	for each, most := range map[time.Duration]time.Duration{
+		time.Millisecond: maxBacklogDelay, 15 * time.Millisecond: maxResubmitDelay,
+	} {
+		m := startHotKey(t, 500, each)
+		m.runSegments(20)
+		// A segment begins to wait when the one before is committed.
+		if longest := slices.Max(m.latencies); longest > most+2*modelCommitTime {
+			t.Errorf("with handlers of %v, a commit took %v", each, longest)
 		}
 	}
 }

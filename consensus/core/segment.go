@@ -138,6 +138,7 @@ type segment struct {
 	count         int // transactions, without the signature transaction
 	bytes         int // their entries
 	awaited       int // number of them whose clients wait for commit
+	backlog       backlog
 	since         time.Duration
 	sinceSet      bool // since is set
 	forceChunk    bool // a transaction requested the end of the chunk

@@ -23,6 +23,8 @@ type Request struct {
 	StartsChunk   bool
 	// Awaited says that a client waits for the commit.
 	Awaited bool
+	// Queued is the number of further writes that wait for their turn in this node.
+	Queued int
 	// CaughtUp reports whether a future voter is alive and has most of the ledger; nil if all have.
 	CaughtUp func(id uint64) bool
 	// View is the only one in which the transaction may be sequenced; 0 for any.
@@ -79,6 +81,7 @@ func (c *Core) Sequence(r *Request) (*Slot, error) {
 	if r.Awaited {
 		c.countAwaited(seg)
 	}
+	c.observeQueued(seg, r.Queued)
 	seg.forceChunk = seg.forceChunk || r.ForceChunk || r.ForceSnapshot
 	seg.forceSnapshot = seg.forceSnapshot || r.ForceSnapshot
 	c.pendingBytes += int64(r.Size)
@@ -225,11 +228,12 @@ func (c *Core) CloseSegmentIfDue(now time.Duration) {
 
 // batchDeadline returns the time until which the open segment waits for more transactions.
 func (c *Core) batchDeadline(seg *segment, now time.Duration) time.Duration {
-	switch {
-	case c.isQuorumFar():
+	if c.isQuorumFar() {
 		return min(c.lastClosedAt, seg.since) + segmentInterval
-	case c.waiters.hasMostWaiters(seg.awaited):
-		return now
+	}
+	deadline := seg.backlog.deadline(seg.count, seg.since, now)
+	if deadline > now || c.waiters.hasMostWaiters(seg.awaited) {
+		return deadline
 	}
 	return c.waiters.batchDeadline(seg.awaited, seg.since, now)
 }

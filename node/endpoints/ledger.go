@@ -14,7 +14,7 @@ type Ledger struct{ *consensus.Replica }
 func (l Ledger) Submit(tx *kv.Tx, o frontend.SubmitOptions) (ledger.TxID, error) {
 	return l.Replica.Submit(tx, consensus.SubmitOptions{
 		Claims: o.Claims, Stamp: o.Stamp, ForceChunk: o.ForceChunk, ForceSnapshot: o.ForceSnapshot,
-		Awaited: o.Awaited, View: o.View, Answer: o.Answer,
+		Awaited: o.Awaited, Queued: o.Queued, View: o.View, Answer: o.Answer,
 	})
 }
 

@@ -211,12 +211,12 @@ func TestAWaitingRefusalHoldsNobodyUp(t *testing.T) {
 			w.ledger.commitAll()
 			return nil
 		}
-		fixture.Equal(t, w.front.queue.busy.Load(), true)
+		fixture.Equal(t, w.front.queue.isEmpty(), false)
 		c.Kept = lock
 		return claim(c)
 	})
 	w.ledger.index = func(context.Context) (ledger.Seqno, error) {
-		free = lock.released && !w.front.queue.busy.Load()
+		free = lock.released && w.front.queue.isEmpty()
 		return 0, nil
 	}
 	fixture.Equal(t, w.send("POST", "/it", "", headerWait, "committed"), "409 ab")

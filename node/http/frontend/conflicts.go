@@ -26,42 +26,25 @@ const (
 )
 
 // conflictQueue is turnQueues for the goroutines of all requests. While no ticket is there, a
-// request only reads busy.
+// request only reads length.
 type conflictQueue struct {
-	busy atomic.Bool // a ticket waits or runs
+	length atomic.Int64 // the tickets that wait or run
 
 	mu      sync.Mutex // guards what follows, and all tickets
 	turns   turnQueues
-	guesses map[guessKey]*guess // dropped after a tick without tickets
+	guesses guesses // dropped after a tick without tickets
 	ticking bool
 	used    bool // a ticket has entered since the last tick
 }
 
-type guessKey struct{ verb, path string }
-
-// guess is a resource that the requests of an endpoint have lately both read and written.
-type guess struct {
-	resource kv.Resource
-	score    int
-}
-
-// Each first run that confirms a guess adds one to its score. So a guess is followed while four in
-// five do.
-const (
-	minGuessScore = 8
-	maxGuessScore = 16
-	guessPenalty  = 4
-	maxGuesses    = 1024
-)
-
 func (q *conflictQueue) unlock() {
-	q.busy.Store(len(q.turns.tickets) > 0)
+	q.length.Store(int64(len(q.turns.tickets)))
 	q.mu.Unlock()
 }
 
-// The caller holds the lock for the next three functions.
+func (q *conflictQueue) isEmpty() bool { return q.length.Load() == 0 }
 
-// enter queues a request.
+// enter queues a request. The caller holds the lock.
 func (q *conflictQueue) enter(c *Context, claims []kv.Claim) {
 	if c.ticket == nil {
 		c.ticket = newTicket()
@@ -71,31 +54,6 @@ func (q *conflictQueue) enter(c *Context, claims []kv.Claim) {
 	if q.used = true; !q.ticking {
 		q.ticking = true
 		q.scheduleTick(c.Ledger(), c.Ledger().View())
-	}
-}
-
-// proposeGuess begins a guess for an endpoint without one.
-func (q *conflictQueue) proposeGuess(key guessKey, claims []kv.Claim) {
-	at := slices.IndexFunc(claims, func(c kv.Claim) bool { return c.Access == kv.Reads|kv.Writes })
-	if at < 0 || q.guesses[key] != nil || len(q.guesses) >= maxGuesses {
-		return
-	}
-	if q.guesses == nil {
-		q.guesses = map[guessKey]*guess{}
-	}
-	q.guesses[key] = &guess{resource: claims[at].Resource, score: 1}
-}
-
-// scoreGuess counts a first run for or against its endpoint's guess.
-func (q *conflictQueue) scoreGuess(key guessKey, confirms func(kv.Resource) bool) {
-	switch g := q.guesses[key]; {
-	case g == nil:
-	case confirms(g.resource):
-		g.score = min(g.score+1, maxGuessScore)
-	case g.score > guessPenalty:
-		g.score -= guessPenalty
-	default:
-		delete(q.guesses, key)
 	}
 }
 
@@ -123,18 +81,16 @@ func (q *conflictQueue) scheduleTick(l Ledger, view ledger.View) {
 // own, and no script may delay it.
 func (c *Context) takesTurns() bool { return c.Actor == appActor }
 
-func (c *Context) guessKey() guessKey { return guessKey{c.Endpoint.Verb, c.Endpoint.fullPath} }
-
-// enterOnGuess queues a request before its first run, if others queue for what its endpoint nearly
-// always reads and writes. Slow endpoints keep their results for a further run, which is so much
-// shorter that only it should take a turn.
+// enterOnGuess queues a request before its first run, if others queue for what requests like it
+// nearly always read and write. Slow endpoints keep their results for a further run, which is so
+// much shorter that only it should take a turn.
 func (c *Context) enterOnGuess() bool {
 	q := &c.Frontend.queue
-	if !q.busy.Load() || c.ticket != nil || c.Endpoint.Mode != ReadWrite || c.Endpoint.Slow > 0 ||
+	if q.isEmpty() || c.ticket != nil || c.Endpoint.Mode != ReadWrite || c.Endpoint.Slow > 0 ||
 		!c.takesTurns() {
 		return false
 	}
-	resource, ok := q.findGuess(c.guessKey())
+	resource, ok := q.findGuess(c.guessKeys())
 	if !ok {
 		return false
 	}
@@ -146,29 +102,26 @@ func (c *Context) enterOnGuess() bool {
 	return true
 }
 
-// findGuess returns the resource of an endpoint's guess, if that is good and others queue for it.
-func (q *conflictQueue) findGuess(key guessKey) (r kv.Resource, ok bool) {
+// findGuess returns the resource of a guess, if that is good and others queue for it.
+func (q *conflictQueue) findGuess(keys []guessKey) (r kv.Resource, ok bool) {
 	q.mu.Lock()
 	defer q.unlock()
-	g := q.guesses[key]
-	if g == nil || g.score < minGuessScore || q.turns.byResource[g.resource] == nil {
-		return r, false
-	}
-	return g.resource, true
+	r, ok = q.guesses.find(keys)
+	return r, ok && q.turns.byResource[r] != nil
 }
 
 // yieldToTurns queues a request whose writes would make an older one conflict during its turn. The
 // run must then be dropped.
 func (c *Context) yieldToTurns() bool {
 	q := &c.Frontend.queue
-	if !q.busy.Load() && c.ticket == nil || !c.takesTurns() || c.Attempt > maxYieldingAttempts {
+	if q.isEmpty() && c.ticket == nil || !c.takesTurns() || c.Attempt > maxYieldingAttempts {
 		return false
 	}
 	written := c.tx.AppendWritten(make([]kv.Resource, 0, 8))
 	q.mu.Lock()
 	defer q.unlock()
 	if c.Attempt == 1 {
-		q.scoreGuess(c.guessKey(), func(r kv.Resource) bool {
+		q.guesses.score(c.guessKeys(), func(r kv.Resource) bool {
 			return slices.Contains(written, r) && c.tx.HasRead(r)
 		})
 	}
@@ -185,7 +138,7 @@ func (c *Context) yieldToTurns() bool {
 		}
 	}
 	if claims != nil {
-		q.proposeGuess(c.guessKey(), claims)
+		q.guesses.propose(c.guessKeys(), claims)
 		q.enter(c, claims)
 		c.queued = true
 	}
@@ -204,7 +157,7 @@ func (c *Context) enterAfterConflict(contest *kv.Contest) {
 	q := &c.Frontend.queue
 	q.mu.Lock()
 	defer q.unlock()
-	q.proposeGuess(c.guessKey(), contest.Changed)
+	q.guesses.propose(c.guessKeys(), contest.Changed)
 	q.enter(c, claims)
 	c.queued = true
 }
@@ -234,6 +187,15 @@ func (c *Context) awaitTurn() error {
 	return nil
 }
 
+// queuedBehind returns how many other requests queue. For a request that took no turn it returns 0,
+// so that no queue delays the commit of those who are not in it.
+func (c *Context) queuedBehind() int {
+	if c.ticket == nil {
+		return 0
+	}
+	return max(int(c.Frontend.queue.length.Load())-1, 0)
+}
+
 // endTurn lets the next requests run.
 func (c *Context) endTurn() {
 	if c.ticket == nil {
@@ -243,7 +205,7 @@ func (c *Context) endTurn() {
 	q.mu.Lock()
 	defer q.unlock()
 	if c.ticket.guessed && c.Endpoint != nil { // it wrote nothing
-		q.scoreGuess(c.guessKey(), func(kv.Resource) bool { return false })
+		q.guesses.score(c.guessKeys(), func(kv.Resource) bool { return false })
 	}
 	q.turns.leave(c.ticket)
 }

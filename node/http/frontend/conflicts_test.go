@@ -41,7 +41,7 @@ func withContention(t *testing.T, test func(*testing.T, *contended)) {
 		q := &w.front.queue
 		q.mu.Lock()
 		defer q.mu.Unlock()
-		if q.busy.Load() || q.ticking || len(q.guesses)+len(q.turns.byResource) > 0 {
+		if !q.isEmpty() || q.ticking || len(q.guesses)+len(q.turns.byResource) > 0 {
 			t.Errorf("left in the queue: %+v, %v", q.turns, q.guesses)
 		}
 	})
@@ -284,6 +284,50 @@ func TestAWrongGuessDelaysForOneTurnAtMost(t *testing.T) {
 		if done := w.count("k"); done > 4 {
 			t.Errorf("it has waited for %d requests", done)
 		}
+	})
+}
+
+// Three banks each have a counter behind one endpoint.
+func TestEachClientsHotKeyIsGuessed(t *testing.T) {
+	const connections, each = 48, 40
+	withContention(t, func(t *testing.T, w *contended) {
+		for n := range connections {
+			bank := fmt.Sprint(n % 3)
+			session := server.NewSession(w.session.Interface, "", []byte(bank))
+			w.clients.Go(func() {
+				for range each {
+					w.handle(t.Context(), session, &server.Request{
+						Method: "POST", Target: "/app/do", Proto: "HTTP/1.1",
+						Body: []byte("add:" + bank + " work:3ms"),
+					})
+				}
+			})
+		}
+		w.clients.Wait()
+		fixture.Equal(t, w.count("0")+w.count("1")+w.count("2"), connections*each, "updates")
+		if runs := float64(w.runs.Load()) / (connections * each); runs > 1.1 {
+			t.Errorf("%.2f runs for each request", runs)
+		}
+	})
+}
+
+// Consensus learns of a queue from those who are in it, and from nobody else.
+func TestATurnReportsTheQueueBehindIt(t *testing.T) {
+	withContention(t, func(t *testing.T, w *contended) {
+		queued := func() int {
+			w.ledger.mu.Lock()
+			defer w.ledger.mu.Unlock()
+			return w.ledger.options.Queued
+		}
+		w.holdTurn(100 * time.Millisecond)
+		for range 5 {
+			w.start(t.Context(), "add:k work:10ms")
+		}
+		time.Sleep(20 * time.Millisecond)
+		w.do(t.Context(), "/app/do", "put:other")
+		fixture.Equal(t, queued(), 0)
+		time.Sleep(80 * time.Millisecond)
+		fixture.Equal(t, queued(), 5)
 	})
 }
 

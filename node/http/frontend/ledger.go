@@ -16,6 +16,7 @@ type SubmitOptions struct {
 	ForceChunk    bool
 	ForceSnapshot bool
 	Awaited       bool        // the response is held back until commit
+	Queued        int         // requests that wait for their turn after this one
 	View          ledger.View // the only one in which it may be sequenced; 0 for any
 }
 

@@ -493,6 +493,7 @@ func (c *Context) submitTx() (ledger.TxID, error) {
 	opts := padEntry(tx, c.padding, c.opts)
 	c.chargePadded(tx)
 	opts.Awaited = c.waitsForCommit() || c.Endpoint.Finish != nil
+	opts.Queued = c.queuedBehind()
 	id, err := c.Ledger().Submit(tx, opts)
 	if err != nil {
 		c.enterAfterConflict(tx.Contest())
