@@ -218,6 +218,9 @@ func (it *interpreter) loadEndpoint(c *callState, e Endpoint, m ModuleSource, o 
 		defer it.dropModules()
 		it.code.faults.Delete(e.Module)
 		module, errText := it.loadModule(e.Module, o)
+		if errText == "" && it.wantsBaseline() {
+			it.preloadWebGlobals()
+		}
 		it.loadInterrupted = it.loadInterrupted || it.iso.Canceled() || it.iso.TimedOut()
 		switch {
 		case it.iso.Canceled(): // what ran of the top level is of no use to anybody
@@ -235,12 +238,16 @@ func (it *interpreter) loadEndpoint(c *callState, e Endpoint, m ModuleSource, o 
 			return nil
 		}
 		it.modules[e.Module] = module
-		if it.impure || it.hasBaseline || it.reused {
-			return nil // each request must load it again, or it needs no new baseline
+		if !it.wantsBaseline() {
+			return nil
 		}
 		return it.saveBaseline()
 	})
 }
+
+// wantsBaseline reports whether a module that has just loaded is the start of later requests. It is
+// not if each request must load it again, or if the interpreter needs no new baseline.
+func (it *interpreter) wantsBaseline() bool { return !it.impure && !it.hasBaseline && !it.reused }
 
 // prepareGlobals makes the globals of the request. The first time, a globalsOnly interpreter saves
 // them as its baseline, without the historical state.

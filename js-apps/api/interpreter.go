@@ -35,6 +35,8 @@ type interpreter struct {
 	// ccf is the global object of that name. Each request adds members.
 	ccf        runtime.Value
 	appGlobals Globals
+	// preloadWeb is a function of the web's globals; nil without them.
+	preloadWeb *runtime.Value
 	// call is the present call; host functions find it here.
 	call *callState
 	// askedService means that code ran whose result only a service knows.
@@ -118,7 +120,7 @@ func newInterpreter(gov bool, features concordatFeatures,
 	iso.State, iso.Clock = it, readClock
 	err = iso.Run(context.Background(), DefaultLimits.toRuntime(), func() error {
 		if !it.installGlobals(gov) || !gov && !it.installConcordatGlobal(features) ||
-			features.web && !installWebGlobals(iso) || !it.installAppGlobals() {
+			features.web && !it.installWebGlobals() || !it.installAppGlobals() {
 			return runtime.ErrNoMemory
 		}
 		return nil

@@ -24,6 +24,7 @@ var compiledModules = codecache.New(maxCompiledBytes)
 type moduleLoader struct {
 	*codeCache
 	modules runtime.Source
+	loaded  []string          // the names of the modules that this call has loaded
 	sources map[string][]byte // made at the first read: few calls load anything
 	shared  *codecache.Reader // of compiledModules, made at the first use
 }

@@ -16,6 +16,7 @@ type yieldingLoader struct{ it *interpreter }
 
 // Get implements runtime.Bytecode. Each load of a module begins with it.
 func (y yieldingLoader) Get(name string) ([]byte, bool) {
+	y.it.loader.loaded = append(y.it.loader.loaded, name)
 	code, ok := y.it.findCode(name)
 	// Bytecode has its names as text. That spares most modules the read of their source.
 	if !ok || bytes.Contains(code, []byte("concordat")) {

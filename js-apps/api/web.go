@@ -1,8 +1,10 @@
 package api
 
 import (
+	"bytes"
 	"crypto/rand"
 	"errors"
+	"slices"
 
 	"concordat/js-apps/api/internal/web"
 	"concordat/js-apps/runtime"
@@ -12,6 +14,7 @@ import (
 // cannot reach them.
 var webFunctions = []hostFunction{
 	newHostFunction("load", 1, loadWebModule),
+	newHostFunction("isNamed", 1, isNamed),
 	newHostFunction("encodeUTF8", 1, strToBuf),
 	newHostFunction("decodeUTF8", 2, decodeUTF8),
 	newHostFunction("parseURL", 3, parseURL),
@@ -23,7 +26,8 @@ var webFunctions = []hostFunction{
 }
 
 // installWebGlobals adds a getter for each web global, which loads its code at the first use.
-func installWebGlobals(i *runtime.Isolate) bool {
+func (it *interpreter) installWebGlobals() bool {
+	i := it.iso
 	if web.Compile() != nil {
 		return false
 	}
@@ -35,7 +39,29 @@ func installWebGlobals(i *runtime.Isolate) bool {
 	}
 	install := i.GetText(exports, "install")
 	defer i.Free(install)
+	it.preloadWeb = new(i.GetText(exports, "preload"))
 	return !i.Call(install, runtime.Undefined, natives).IsException()
+}
+
+// preloadWebGlobals loads the globals that the modules of this call name, so that the baseline has
+// them. To load URL takes longer than most handlers run. If the app has broken what a global needs,
+// its first use fails as well, so the exception is dropped here.
+func (it *interpreter) preloadWebGlobals() {
+	if it.preloadWeb != nil && it.iso.Call(*it.preloadWeb, runtime.Undefined).IsException() {
+		it.iso.DropException()
+	}
+}
+
+func isNamed(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
+	text, ok := i.Text(args[0])
+	if !ok {
+		return runtime.Exception
+	}
+	loader := &owningInterpreter(i).loader
+	return runtime.Bool(slices.ContainsFunc(loader.loaded, func(module string) bool {
+		source, _ := loader.readSource(module)
+		return bytes.Contains(source, []byte(text))
+	}))
 }
 
 func loadWebModule(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {

@@ -53,6 +53,9 @@ func (h *hostParser) after(*url.Url, string) string { return h.domain }
 // domainToASCII adds two refusals of UTS 46 to package idna. That takes an empty or non-ASCII text
 // after "xn--" for Punycode, and misses right-to-left letters that come from the mapping.
 func domainToASCII(domain string) (string, error) {
+	if isPlainDomain(domain) {
+		return domain, nil
+	}
 	isDot := func(r rune) bool { return strings.ContainsRune(".。．｡", r) }
 	for _, label := range strings.FieldsFunc(domain, isDot) {
 		mapped, _ := domainProfile.ToUnicode("0" + label) // with the digit, it decodes nothing
@@ -66,6 +69,12 @@ func domainToASCII(domain string) (string, error) {
 		return "", err
 	}
 	return domainProfile.ToASCII(ascii)
+}
+
+// isPlainDomain reports whether UTS 46 neither changes nor checks anything in a domain.
+func isPlainDomain(domain string) bool {
+	return strings.Trim(domain, "abcdefghijklmnopqrstuvwxyz0123456789-.") == "" &&
+		!strings.Contains(domain, "xn--")
 }
 
 func isForbiddenInDomain(r rune) bool { return url.ForbiddenDomainCodePoint.Test(uint(r)) }

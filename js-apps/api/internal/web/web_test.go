@@ -199,9 +199,24 @@ func TestLimits(t *testing.T) {
 	}
 }
 
+// A global that the text names is in the baseline. Its code then runs in no request, so it does not
+// meet what a request has broken.
+func TestNamedGlobalsLoadOnce(t *testing.T) {
+	const breaks = `Object.getOwnPropertyNames = () => { throw new Error("loading") };`
+	r := newRig(t)
+	for range 2 {
+		r.expect("", breaks+`return new URL("a:b").href`, "a:b")
+	}
+	r.expect("", breaks+`return new globalThis["U" + "RL"]("a:b").href`, "Error: loading")
+	// If the top level has broken it, only its use fails.
+	r.expect(breaks, `return false && URL`, "false")
+	r.expect(breaks, `return URL`, "Error: loading")
+}
+
 // A global's code loads in the middle of a script, so it may meet a limit at any point.
 func TestLoadingAtTheLimits(t *testing.T) {
-	const use = `return new URL("a:?b").searchParams + structuredClone(btoa("c"))`
+	const use = `const g = (a, b) => globalThis[a + b]; // no name stands in the text
+		return new (g("U", "RL"))("a:?b").searchParams + g("structured", "Clone")(g("bt", "oa")("c"))`
 	r := newRig(t)
 	r.expect(`function dive() { try { return dive() } catch { `+use+` } }`, "return dive()", "b=Yw==")
 	outcomes := map[string]bool{}

@@ -6,6 +6,7 @@
  * The functions of js-apps/api/web.go.
  * @typedef {object} Natives
  * @property {(name: string) => {connect(host: Host): object}} load
+ * @property {(name: string) => boolean} isNamed whether a loaded module of the app has this text
  * @property {(text: string) => ArrayBuffer} encodeUTF8
  * @property {(bytes: Uint8Array, flush: boolean) => Decoded} decodeUTF8 reads at most 64 KiB
  * @property {(url: string, part: string, value: string) => string[] | null} parseURL
@@ -21,6 +22,8 @@
 /** @type {Host} */
 let host;
 const loaded = Object.create(null);
+/** @type {Record<string, string>} The module of each global. */
+const modules = Object.create(null);
 
 const shared = {
   /** CCF's console, which writes to the node's log. */
@@ -78,6 +81,11 @@ export function install(natives) {
   installLocales();
 }
 
+/** Loads the globals that the app's modules name, so that no request has to. */
+export function preload() {
+  for (const name in modules) if (host.isNamed(name)) host.require(modules[name]);
+}
+
 function installLocales() {
   // By this mark, ownglobal.go tells our Intl from one of the application.
   const Intl = Object.defineProperty({}, "concordat:own", { value: true });
@@ -117,6 +125,7 @@ function onLocale(type, name, at, handle) {
 
 /** @param {string} name @param {string} module @param {boolean} enumerable @param {object} on */
 function defineGlobal(name, module, enumerable, on = globalThis) {
+  modules[name] = module;
   Object.defineProperty(on, name, {
     configurable: true,
     enumerable,
