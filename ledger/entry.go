@@ -225,8 +225,10 @@ func (e *Entry) WriteSetDigest() Digest { return sha.Sum256(e.Raw) }
 
 // Leaf returns the entry's Merkle leaf, which depends on the entry's type. A snapshot is no leaf:
 // for it the result is the digest that its evidence names.
-func (e *Entry) Leaf() Digest {
-	wsd := e.WriteSetDigest()
+func (e *Entry) Leaf() Digest { return e.LeafWith(e.WriteSetDigest()) }
+
+// LeafWith is Leaf for a caller that has the WriteSetDigest.
+func (e *Entry) LeafWith(wsd Digest) Digest {
 	var b [3 * sha256.Size]byte
 	buf := append(b[:0], wsd[:]...)
 	if e.Public.Type.HasEvidence() {

@@ -68,7 +68,8 @@ func (r *Receipt) fillFromSignatureTx(e *ledger.Entry) error {
 // inclusionProof returns the proof of an entry, without its evidence.
 func inclusionProof(e *ledger.Entry, c *Covering) (*cose.Proof, error) {
 	leaf, ok := c.Tree.Leaf(e.Seqno)
-	if !ok || leaf != e.Leaf() {
+	digest := e.WriteSetDigest()
+	if !ok || leaf != e.LeafWith(digest) {
 		return nil, fmt.Errorf("%w: %v under the signature at %v", ErrNotCovered,
 			e.ID(), c.Node.TxID)
 	}
@@ -77,8 +78,7 @@ func inclusionProof(e *ledger.Entry, c *Covering) (*cose.Proof, error) {
 		return nil, fmt.Errorf("%w: %v under the signature at %v", ErrNotCovered,
 			e.ID(), c.Node.TxID)
 	}
-	return &cose.Proof{WriteSetDigest: e.WriteSetDigest(), Claims: e.Public.Claims, Path: steps},
-		nil
+	return &cose.Proof{WriteSetDigest: digest, Claims: e.Public.Claims, Path: steps}, nil
 }
 
 // BuildProof makes the CBOR inclusion proof of an entry.
