@@ -35,7 +35,12 @@ type Charter struct {
 	Cards        []Card `json:"cards"`
 	// Builtin names the built-in application that the service opens with, "" for none.
 	Builtin string `json:"builtin,omitempty"`
+	// Curve is that of the keys of the service and its nodes: CurveP256, or "" for P-384.
+	Curve string `json:"curve,omitempty"`
 }
+
+// CurveP256 is the curve that a charter can name.
+const CurveP256 = "secp256r1"
 
 // Rules are the settings of the proposal that opens the service.
 type Rules struct {
@@ -124,6 +129,8 @@ func (c *Charter) validate() error {
 		return fmt.Errorf("the threshold is %d: want 1 to %d, the number of cards", c.Threshold, n)
 	case !sha256Hex.MatchString(c.Constitution):
 		return errors.New("the digest of the constitution is no SHA-256")
+	case c.Curve != "" && c.Curve != CurveP256:
+		return fmt.Errorf("%.30q is no curve that a charter can name", c.Curve)
 	case c.Builtin != "" && !builtinName.MatchString(c.Builtin):
 		return fmt.Errorf("%.70q is no name of a built-in application", c.Builtin)
 	}

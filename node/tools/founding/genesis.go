@@ -3,6 +3,8 @@
 package founding
 
 import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,6 +16,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
 	"concordat/ledger/base/jsondoc"
+	"concordat/ledger/keys"
 )
 
 // ErrMismatch means that a service is not the one that the invitation describes.
@@ -49,6 +52,16 @@ func decodeRows[V any](ws ledger.WriteSet, table string) (map[string]V, error) {
 func decodeCell[V any](ws ledger.WriteSet, cell tables.Cell[V]) (V, error) {
 	rows, err := decodeRows[V](ws, cell.Name)
 	return rows[ledger.SingleKey], err
+}
+
+// curveOf returns the curve of a service's certificate, as a charter names it.
+func curveOf(certPEM string) string {
+	if cert, err := keys.ParseCertPEM([]byte(certPEM)); err == nil {
+		if key, ok := cert.PublicKey.(*ecdsa.PublicKey); ok && key.Curve == elliptic.P256() {
+			return CurveP256
+		}
+	}
+	return ""
 }
 
 // checkGenesis checks all that the founder's configuration decides about members and nodes.

@@ -182,6 +182,10 @@ const KeptSnapshots = 3
 // nodeConfig returns the configuration for every boot. section is the one of the first boot.
 func nodeConfig(c *Charter, at Addresses, name string, section object) object {
 	days := c.Rules.CertificateDays
+	certificate := at.certificateSection(days)
+	if c.Curve == CurveP256 {
+		certificate["curve_id"] = "Secp256R1"
+	}
 	attestation := object{"platform": c.Code.Platform}
 	output := object{
 		"node_certificate_file": inNode("nodecert.pem"), "pid_file": inNode("node.pid"),
@@ -225,7 +229,7 @@ func nodeConfig(c *Charter, at Addresses, name string, section object) object {
 			"certificate_file": inNode(operatorCertFile),
 			"private_key_file": inNode(operatorKeyFile),
 		},
-		"node_certificate": at.certificateSection(days),
+		"node_certificate": certificate,
 		"ledger":           object{"directory": inNode("ledger"), "state_directory": inNode("state")},
 		"snapshots": object{
 			"directory": inNode("snapshots"), "backup_fetch": object{"enabled": true},

@@ -75,7 +75,7 @@ func (f *Folder) settleNode(p *Present, at Addresses, urls []string) error {
 		return nil
 	}
 	days := cmp.Or(int(p.rule.CertificateDays), DefaultRules().CertificateDays)
-	c := &Charter{Code: p.Code, Rules: Rules{CertificateDays: days}}
+	c := &Charter{Code: p.Code, Rules: Rules{CertificateDays: days}, Curve: curveOf(p.ServiceCert)}
 	target := at.RPC // of a service's only node
 	if len(others) > 0 {
 		target = others[0]

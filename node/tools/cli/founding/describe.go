@@ -153,6 +153,9 @@ func writeCharter(w io.Writer, c *founding.Charter, own string) {
 	if r.Closed {
 		line("strangers", "get no ledger files, snapshots, keyring or metrics")
 	}
+	if c.Curve != "" {
+		line("curve", "the ledger is signed with %s, which is faster and weaker than %s", c.Curve, defaultCurve)
+	}
 	if c.Builtin != "" {
 		line("application", "%s, built in%s", c.Builtin, builtinDefaults[c.Builtin])
 	}

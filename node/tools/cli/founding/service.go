@@ -21,7 +21,7 @@ type serviceFlags struct {
 	addressFlags
 	threshold              int
 	platform, constitution string
-	builtin                string
+	builtin, curve         string
 	closed                 bool
 	code                   founding.Code
 }
@@ -54,6 +54,7 @@ func (a app) serviceCmd(offered native.Builtins) *cobra.Command {
 	flags.StringVar(&f.constitution, "constitution", "", "file with the constitution (default: this program's)")
 	flags.StringVar(&f.platform, "platform", "Virtual", "of all nodes: SNP, AzureSNP, SGX, TDX, or Virtual, which protects nothing")
 	flags.BoolVar(&f.closed, "closed", false, "give ledger files, snapshots, keyring and metrics only to members, followers, operators and voted readers")
+	flags.StringVar(&f.curve, "curve", defaultCurve, "of the keys that sign the ledger: secp384r1, or secp256r1, which is faster and has a smaller margin of security")
 	flags.StringVar(&f.builtin, "builtin", "", "open the service with this built-in application: transparency or ledger")
 	flags.StringVar(&f.code.Measurement, "measurement", "", "of the nodes' code, on SEV-SNP, SGX or TDX")
 	flags.StringVar(&f.code.HostData, "host-data", "",
@@ -61,6 +62,19 @@ func (a app) serviceCmd(offered native.Builtins) *cobra.Command {
 	flags.StringSliceVar(&f.code.Flaws, "allow", nil,
 		"also accept these, separated by commas: vlek, firmware-only, AMD's firmware below the floor as CPUID:VERSION, or statuses of Intel's platforms such as SWHardeningNeeded")
 	return c
+}
+
+const defaultCurve = "secp384r1"
+
+// parseCurve returns the curve as a charter names it.
+func (f *serviceFlags) parseCurve() (string, error) {
+	switch strings.ToLower(f.curve) {
+	case defaultCurve, "p-384":
+		return "", nil
+	case founding.CurveP256, "p-256":
+		return founding.CurveP256, nil
+	}
+	return "", cmdutil.Usagef("--curve %.30q: name secp384r1 or secp256r1", f.curve)
 }
 
 // parseCode fills in the defaults of the platform. The charter validates the result.
@@ -124,6 +138,9 @@ func (a app) runService(c *cobra.Command, f *serviceFlags, cardFiles []string) e
 		Threshold: f.threshold, Rules: founding.DefaultRules(), Builtin: f.builtin,
 	}
 	if charter.Code, err = f.parseCode(); err != nil {
+		return err
+	}
+	if charter.Curve, err = f.parseCurve(); err != nil {
 		return err
 	}
 	folder, err := founding.OpenFolder(".", a.ProfileStore())
