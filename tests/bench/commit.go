@@ -63,13 +63,17 @@ func (r sectionRun) compareKeyed(g *costRatio) error {
 	return r.compareLoad(g, plain, pair[1], keyedRequest)
 }
 
-// keyedRequest has a new UUIDv7 as its key.
-func keyedRequest(conn, i int) []byte {
+func newUUIDv7() string {
 	ms, random := time.Now().UnixMilli(), rand.Uint64()
+	return fmt.Sprintf("%08x-%04x-7000-8%03x-%012x", ms>>16, ms&0xffff, random&0xfff, random>>16)
+}
+
+// keyedRequest has a new key.
+func keyedRequest(conn, i int) []byte {
 	return fmt.Appendf(nil, "POST /app/bench-keyed/%d HTTP/1.1\r\nhost: bench\r\n"+
 		"x-concordat-wait: committed+receipt;idempotent\r\n"+
-		"idempotency-key: %08x-%04x-7000-8%03x-%012x\r\ncontent-length: %d\r\n\r\n%s",
-		peers.Key(conn, i), ms>>16, ms&0xffff, random&0xfff, random>>16, valueSize, benchValue)
+		"idempotency-key: %s\r\ncontent-length: %d\r\n\r\n%s",
+		peers.Key(conn, i), newUUIDv7(), valueSize, benchValue)
 }
 
 // writeKeyed sends at least so many writes with a key.

@@ -78,7 +78,7 @@ func (r *invoiceRun) measureBytes(length time.Duration) (float64, error) {
 
 func invoiceApp(setting string) func(dir string, version int) error {
 	return func(dir string, _ int) error {
-		const sample, property = "js-apps/invoices", `"confidential": `
+		const sample, property = invoiceSample, `"confidential": `
 		text, err := os.ReadFile(filepath.Join(sample, "app.json"))
 		if err != nil || !bytes.Contains(text, []byte(property+"true")) {
 			return errors.Join(errors.New("the invoice sample lacks the setting"), err)

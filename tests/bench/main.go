@@ -11,8 +11,8 @@
 // JavaScript that make build gives them.
 //
 // Each server is a separate process, so that its CPU time can be measured alone. The load comes
-// from this process, over loopback, for a limited time. The sections sites and sick have links
-// between their servers, and need root.
+// from this process, over loopback, for a limited time. The sections story, sites and sick have
+// links between their servers, and need root.
 package main
 
 import (
@@ -39,7 +39,7 @@ func main() {
 		"how often each takes its turn; sections have their own default; with -gate, 0 only builds")
 	flag.StringVar(&r.only, "only", "", "measure only rows, services or systems whose name begins so")
 	flag.BoolVar(&r.small, "small", false, "try sections in one round on little data, without limits")
-	flag.StringVar(&r.program, "program", "bin/concordat", "the program that the sections sites and sick measure")
+	flag.StringVar(&r.program, "program", "bin/concordat", "the program that the sections story, sites and sick measure")
 	profile := flag.String("profile", "",
 		"write a CPU profile of the node to this file; of further nodes to files with their number after the name")
 	against := flag.String("gate", "",

@@ -10,7 +10,7 @@ import (
 	"concordat/tests/bench/plot"
 )
 
-// overviewFile is the README's plot, relative to the page. Two sections have its figures, so it is
+// overviewFile is the README's plot, relative to the page. Three sections have its figures, so it is
 // drawn from the page, and not from a run.
 const overviewFile = "plots/sites-and-loopback.svg"
 
@@ -39,13 +39,11 @@ func (p *pageFigures) read(section, row, column string) float64 {
 	return v
 }
 
-// drawOverview shows the logging sample and etcd, on loopback and between sites.
+// drawOverview shows the story's rate and a lone client's wait beside those of etcd, on loopback
+// and between sites.
 func drawOverview(text string) (string, error) {
 	const scripted = scriptedName + " | " + opCommitted
 	p := &pageFigures{text: text}
-	siteRate := func(system string) float64 {
-		return p.read("sites", smallWritesRow, system) * siteConnections / siteLink.RoundTrip.Seconds()
-	}
 	siteLatency := func(row, system string) float64 {
 		return p.read("sites", row, system) * float64(siteLink.RoundTrip.Milliseconds())
 	}
@@ -55,13 +53,11 @@ func drawOverview(text string) (string, error) {
 	etcd := func(name string, v float64) plot.Bar {
 		return plot.Bar{Name: name + ": etcd", Value: v, Group: 1}
 	}
-	manyAtSites := fmt.Sprintf("between sites, %d clients", siteConnections)
-	rates := plot.Panel{Title: "Committed writes a second, three nodes", Bars: []plot.Bar{
-		ours("loopback, 64 clients", p.read("three-nodes", scripted+" | 64 |", "a second")),
-		etcd("loopback, 64 clients", p.read("three-nodes", "etcd | put | 64 |", "a second")),
-		ours(manyAtSites, siteRate(concordatName)),
-		etcd(manyAtSites, siteRate("etcd")),
-	}}
+	rates := plot.Panel{Title: fmt.Sprintf("Invoices that three banks finance a second, on %d connections", storyConnections)}
+	for _, row := range []string{storyLoopbackRow, storySitesRow} {
+		rates.Bars = append(rates.Bars,
+			ours(row, p.read("story", row, concordatName)), etcd(row, p.read("story", row, "etcd")))
+	}
 	latencies := plot.Panel{Title: "Milliseconds until a single client's write is committed", Bars: []plot.Bar{
 		ours("loopback", p.read("three-nodes", scripted+" | 1 |", "p50 ms")),
 		ours("between sites, at the primary", siteLatency(lightAtPrimaryRow, concordatName)),

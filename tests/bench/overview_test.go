@@ -25,16 +25,20 @@ func TestTheReadmesPlotConvertsRoundTrips(t *testing.T) {
 | system | operation | connections | a second | p50 ms |
 |---|---|---|---|---|
 | Concordat with JavaScript | write, committed | 1024 | 9 | 9 |
-| Concordat with JavaScript | write, committed | 64 | 7,000 (1–8,000) | 9 |
+| Concordat with JavaScript | write, committed | 64 | 9 | 9 |
 | Concordat with JavaScript | write, committed | 1 | 9 | 2.5 |
-| etcd | put | 64 | 6,000 | 9 |
+<!-- end -->
+<!-- story -->
+| invoices a second | Concordat | etcd |
+|---|---|---|
+| on loopback | 7,000 (1–8,000) | 6,000 |
+| between sites | 3,200 | 1,600 |
 <!-- end -->
 <!-- sites -->
 | committed writes | Concordat | etcd |
 |---|---|---|
 | light client at the primary: round trips | 1 | 1.5 |
 | light client at a backup: round trips | 2 | 3 |
-| small writes on 512 connections ÷ one each round trip | 0.5 | 0.25 |
 <!-- end -->
 `
 	rest := fixture.Must(drawOverview(text))(t)
@@ -42,6 +46,6 @@ func TestTheReadmesPlotConvertsRoundTrips(t *testing.T) {
 		fixture.Contains(t, rest, ">"+value+"<")
 		_, rest, _ = strings.Cut(rest, ">"+value+"<")
 	}
-	_, err := drawOverview(strings.Replace(text, "| etcd | put", "| etcd | get", 1))
+	_, err := drawOverview(strings.Replace(text, "| between sites", "| elsewhere", 1))
 	fixture.Fails(t, err, "there is no such figure")
 }

@@ -29,6 +29,7 @@ const growthSection = "growth"
 
 // sections are in the order of a run. Those that keep the disk busy afterwards come last.
 var sections = []section{
+	{"story", sectionRun.printStory, 5, 2},
 	{"commit", sectionRun.printCommit, 15, 2},
 	{"one-node", systemsPrinter(1, "peers-1-node.svg"), 7, 1},
 	{"three-nodes", systemsPrinter(groupSize, "peers-3-nodes.svg"), 7, 1},

@@ -22,7 +22,7 @@ var (
 	floodLink = wan.Link{Mbit: 10, RoundTrip: siteLink.RoundTrip}
 )
 
-// The README's plot shows these rows.
+// The README's plot shows the first two rows.
 const (
 	lightAtPrimaryRow = "light client at the primary: round trips"
 	lightAtBackupRow  = "light client at a backup: round trips"
@@ -77,24 +77,30 @@ func (r sectionRun) printSiteRows(w io.Writer, link wan.Link, head []string,
 	return errors.Join(failed...)
 }
 
-func (r sectionRun) measureAtSites(link wan.Link, row siteRow) ([]any, error) {
-	dir, err := os.MkdirTemp("", "concordat-sites-")
-	if err != nil {
-		return nil, err
+func (r sectionRun) measureAtSites(link wan.Link, row siteRow) (cells []any, err error) {
+	o := sites.Options{Program: r.program, App: "js-apps/logging", Link: link}
+	err = withFounded(o, func(s *sites.Service) (err error) {
+		cells, err = row.measure(s)
+		return err
+	})
+	return cells, err
+}
+
+// withFounded calls f with a service that is founded in a temporary folder.
+func withFounded(o sites.Options, f func(*sites.Service) error) (err error) {
+	if o.Dir, err = os.MkdirTemp("", "concordat-sites-"); err != nil {
+		return err
 	}
 	if os.Getenv("BENCH_KEEP") == "" {
-		defer os.RemoveAll(dir)
+		defer os.RemoveAll(o.Dir)
 	} else {
-		fmt.Fprintf(os.Stderr, "bench: %s: folders and logs stay in %s\n", row.name, dir)
+		fmt.Fprintf(os.Stderr, "bench: folders and logs stay in %s\n", o.Dir)
 	}
-	s, err := sites.Found(sites.Options{
-		Program: r.program, App: "js-apps/logging", Dir: dir, Link: link,
-	})
+	s, err := sites.Found(o)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	cells, err := row.measure(s)
-	return cells, errors.Join(err, s.Close())
+	return errors.Join(f(s), s.Close())
 }
 
 func (r sectionRun) measureSiteBytes(s *sites.Service) ([]any, error) {

@@ -29,8 +29,8 @@ type Writes struct {
 	NoWait bool
 }
 
-// connect opens a user's connection to the organisation's node.
-func (o *Org) connect(user string) (*load.HTTP, error) {
+// Connect opens a user's connection to the organisation's node.
+func (o *Org) Connect(user string) (*load.HTTP, error) {
 	prefix := filepath.Join(o.usersDir, user)
 	identity, err := tls.LoadX509KeyPair(prefix+"_cert.pem", prefix+"_privk.pem")
 	if err != nil {
@@ -42,7 +42,7 @@ func (o *Org) connect(user string) (*load.HTTP, error) {
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(trusted)
-	c, err := o.Dial(o.HostPort(nodePort))
+	c, err := o.Dial(o.address)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +64,7 @@ var lastKey atomic.Int64
 
 // dialWriter opens a connection that writes a value which cannot be compressed.
 func (o *Org) dialWriter(w Writes) (*load.HTTP, error) {
-	c, err := o.connect(w.User)
+	c, err := o.Connect(w.User)
 	if err != nil {
 		return nil, err
 	}
@@ -89,6 +89,11 @@ type Dialer func(n int) (load.Caller, error)
 // Writer dials connections that write at the organisation's node.
 func (o *Org) Writer(w Writes) Dialer {
 	return func(int) (load.Caller, error) { return o.dialWriter(w) }
+}
+
+// InTurn spreads connections evenly over several dialers.
+func InTurn(dialers ...Dialer) Dialer {
+	return func(n int) (load.Caller, error) { return dialers[n%len(dialers)](n) }
 }
 
 // With calls f with so many connections.

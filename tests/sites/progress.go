@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 
 	"concordat/ledger"
 	"concordat/node/tools/follow"
@@ -16,7 +18,7 @@ import (
 
 // get asks the organisation's node, from its own site.
 func (o *Org) get(path string) (*load.Response, error) {
-	c, err := o.connect(Dave)
+	c, err := o.Connect(Dave)
 	if err != nil {
 		return nil, err
 	}
@@ -103,6 +105,15 @@ func (s *Service) checkSnapshots(after ledger.Seqno) error {
 		}
 	}
 	return nil
+}
+
+// NodePID returns the process id of the organisation's node.
+func (o *Org) NodePID() (int, error) {
+	text, err := os.ReadFile(filepath.Join(o.dir, "node", "node.pid"))
+	if err != nil {
+		return 0, err
+	}
+	return strconv.Atoi(strings.TrimSpace(string(text)))
 }
 
 // ledgerBytes returns the size of the node's ledger. It fails if a file is renamed meanwhile.

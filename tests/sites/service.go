@@ -21,20 +21,28 @@ import (
 	"concordat/tests/wan"
 )
 
-// The users of the logging sample.
+// The users of the app.
 const (
 	Dave = "dave"
 	Erin = "erin"
+	Fred = "fred"
 )
 
-const nodePort = 8000
+// Users has as many users as a service has organisations.
+var Users = []string{Dave, Erin, Fred}
 
-// Options are the settings of a service. All are required.
+const firstPort = 8000
+
+// Options are the settings of a service.
 type Options struct {
 	Program string // the path of concordat
-	App     string // the folder of the logging sample
+	App     string // the folder of the app; Writer needs the logging sample
 	Dir     string // an empty folder
 	Link    wan.Link
+	// Loopback puts all organisations at one site, so that no packet crosses a link.
+	Loopback bool
+	// InitFlags are further flags of concordat init service.
+	InitFlags []string
 }
 
 // Service is a running service.
@@ -47,6 +55,7 @@ type Service struct {
 type Org struct {
 	*wan.Site
 	name, dir, program string
+	address            string // of its node
 	// usersDir has the users' keys, and the certificate that they trust.
 	usersDir string
 	up       *exec.Cmd
@@ -61,7 +70,7 @@ func Found(o Options) (*Service, error) {
 	s := &Service{Net: n}
 	err = s.addOrgs(o)
 	if err == nil {
-		err = s.open()
+		err = s.open(o.InitFlags)
 	}
 	if err == nil {
 		err = s.deploy(o.App)
@@ -77,14 +86,16 @@ func (s *Service) addOrgs(o Options) error {
 	if err != nil {
 		return err
 	}
-	for _, name := range []string{"alice", "bob", "carol"} {
-		site, err := s.Net.Add(o.Link)
-		if err != nil {
-			return err
+	var site *wan.Site
+	for i, name := range []string{"alice", "bob", "carol"} {
+		if site == nil || !o.Loopback {
+			if site, err = s.Net.Add(o.Link); err != nil {
+				return err
+			}
 		}
 		org := &Org{
 			Site: site, name: name, dir: filepath.Join(o.Dir, name), program: program,
-			usersDir: filepath.Join(o.Dir, "alice"),
+			usersDir: filepath.Join(o.Dir, "alice"), address: site.HostPort(firstPort + 10*i),
 		}
 		s.Orgs = append(s.Orgs, org)
 		if err := os.Mkdir(org.dir, 0o755); err != nil {
@@ -97,10 +108,12 @@ func (s *Service) addOrgs(o Options) error {
 	return nil
 }
 
-func (s *Service) open() error {
+func (s *Service) open(flags []string) error {
 	alice := s.Orgs[0]
-	_, err := alice.run("init", "service", "alice.card", "../bob/bob.card", "../carol/carol.card",
-		"--threshold", "2", "--address", alice.HostPort(nodePort))
+	_, err := alice.run(append([]string{
+		"init", "service", "alice.card", "../bob/bob.card", "../carol/carol.card",
+		"--threshold", "2", "--address", alice.address,
+	}, flags...)...)
 	if err != nil {
 		return err
 	}
@@ -108,7 +121,7 @@ func (s *Service) open() error {
 		return err
 	}
 	for _, o := range s.Orgs[1:] {
-		_, err := o.run("join", "../alice/service.invitation", "--address", o.HostPort(nodePort), "--yes")
+		_, err := o.run("join", "../alice/service.invitation", "--address", o.address, "--yes")
 		if err != nil {
 			return err
 		}
@@ -130,7 +143,7 @@ func (s *Service) deploy(app string) error {
 		return err
 	}
 	lines := [][]string{{"gov", "new", "set_js_app", "--app", app, "--add-to", "app.json"}}
-	for _, user := range []string{Dave, Erin} {
+	for _, user := range Users {
 		lines = append(lines, []string{"keygen", "--name", user},
 			[]string{"gov", "new", "set_user", "--cert", user + "_cert.pem", "--add-to", "app.json"})
 	}
@@ -240,7 +253,7 @@ func (o *Org) startUp() error {
 	}
 	o.up = cmd
 	return await("the node of "+o.name+" listens", func() error {
-		c, err := o.Dial(o.HostPort(nodePort))
+		c, err := o.Dial(o.address)
 		if err != nil {
 			return err
 		}

@@ -52,6 +52,7 @@ func startEtcd(nodes int) (*Target, error) {
 
 const (
 	etcdPut   = "/etcdserverpb.KV/Put"
+	etcdTxn   = "/etcdserverpb.KV/Txn"
 	etcdRange = "/etcdserverpb.KV/Range"
 )
 

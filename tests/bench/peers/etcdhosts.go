@@ -14,8 +14,8 @@ import (
 // disk for the ledger, and its database on the other. It logs each request.
 func StartEtcdOn(hosts sick.Hosts, electionTimeout time.Duration) (*EtcdAtSites, error) {
 	var servers []etcdServer
-	for _, h := range hosts {
-		s := etcdServerAt(h.Site)
+	for i, h := range hosts {
+		s := etcdServerAt(h.Site, i)
 		s.start, s.flags = h.Start, []string{
 			"--wal-dir", filepath.Join(h.LedgerDir(), "wal"), "--data-dir", h.StateDir(),
 			"--election-timeout", fmt.Sprint(electionTimeout.Milliseconds()), "--log-level", "debug",

@@ -1,0 +1,250 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"concordat/ledger/answer"
+	"concordat/node/tools/load"
+	"concordat/tests/bench/machine"
+	"concordat/tests/bench/page"
+	"concordat/tests/bench/peers"
+	"concordat/tests/revision"
+	"concordat/tests/sites"
+)
+
+// This file measures the README's story: three banks finance invoices on a founded service.
+
+const (
+	invoiceSample    = "js-apps/invoices"
+	storyConnections = 64
+	pledgeBytes      = 192 // of a row of the sample, which etcd stores too
+)
+
+// The rows of the section story. The README's plot shows the first two.
+const (
+	storyLoopbackRow = "on loopback"
+	storySitesRow    = "between sites"
+	storyP256Row     = "with P-256, on loopback"
+	storyCostRow     = "one invoice"
+	storyReleaseRow  = "0.5.0's sample: these nodes ÷ those of 0.5.0"
+	storyHotKeyRow   = "0.5.0's sample: own keys ÷ one hot key"
+)
+
+// storyRow measures the cells of a row.
+type storyRow struct {
+	name    string
+	measure func() ([]any, error)
+}
+
+func (r sectionRun) printStory(w io.Writer) error {
+	loopback := sites.Options{Program: r.program, App: invoiceSample, Loopback: true}
+	distant := sites.Options{Program: r.program, App: invoiceSample, Link: siteLink}
+	p256 := loopback
+	p256.InitFlags = []string{"--curve", "secp256r1"}
+	return errors.Join(
+		r.printStoryRows(w, []string{"invoices a second", "Concordat", "etcd", "ratio"},
+			storyRow{storyLoopbackRow, r.compareStory(loopback)},
+			storyRow{storySitesRow, r.compareStory(distant)},
+			storyRow{storyP256Row, r.compareStory(p256)}),
+		r.printStoryRows(w, []string{
+			"cost", "the primary, µs CPU", "a backup, µs CPU", "bytes on all links", "bytes of ledger",
+		}, storyRow{storyCostRow, r.measureInvoiceCost}),
+		r.printStoryRows(w, []string{"one bank at the primary", "a second", "÷ a second", "ratio"},
+			storyRow{storyReleaseRow, r.compareWithRelease},
+			storyRow{storyHotKeyRow, r.compareOwnKeys}))
+}
+
+// printStoryRows prints a table of the selected rows. It goes on after one that fails.
+func (r sectionRun) printStoryRows(w io.Writer, head []string, rows ...storyRow) (failed error) {
+	for _, row := range rows {
+		if !r.selects(row.name) {
+			continue
+		}
+		if head != nil {
+			page.Head(w, head...)
+			head = nil
+		}
+		cells, err := row.measure()
+		if cells != nil {
+			page.Row(w, append([]any{row.name}, cells...)...)
+		}
+		if err != nil {
+			failed = errors.Join(failed, fmt.Errorf("%s: %w", row.name, err))
+		}
+	}
+	return failed
+}
+
+// lastInvoice gives each request an invoice of its own.
+var lastInvoice atomic.Int64
+
+// financeRequest has the headers that the libraries send with a write.
+func financeRequest(seller int) []byte {
+	key := newUUIDv7()
+	return fmt.Appendf(nil, "POST /app/invoices/acme%d.example/INV-%d/finance HTTP/1.1\r\n"+
+		"host: bench\r\nidempotency-key: %s\r\nx-concordat-attempt: %s\r\n"+
+		"x-concordat-wait: %s;idempotent\r\nx-concordat-header-limit: 4096\r\n\r\n",
+		seller, lastInvoice.Add(1), key, key[19:], answer.Wait)
+}
+
+// financier dials a user's connections. It fails for a response without a receipt, since a library
+// would need a second request for its proof.
+func financier(org *sites.Org, user string, next func(n int) []byte) sites.Dialer {
+	return func(n int) (load.Caller, error) {
+		c, err := org.Connect(user)
+		if err != nil {
+			return nil, err
+		}
+		c.Next, c.CaptureHeader = func() []byte { return next(n) }, "x-concordat-receipt"
+		c.Check = func(r *load.Response) error {
+			if r.Captured == nil {
+				return errors.New("a response has no receipt")
+			}
+			return nil
+		}
+		return c, nil
+	}
+}
+
+// threeBanks dials the connections of three banks, each of which calls its own node.
+func threeBanks(s *sites.Service) sites.Dialer {
+	var banks []sites.Dialer
+	for i, org := range s.Orgs {
+		banks = append(banks, financier(org, sites.Users[i], financeRequest))
+	}
+	return sites.InTurn(banks...)
+}
+
+// compareRates lets two loads take turns. It returns the cells for their rates and their ratio.
+func (r sectionRun) compareRates(dialers ...sites.Dialer) ([]any, error) {
+	var rates [2][]float64
+	var ratios []float64
+	for round := range r.rounds {
+		for _, i := range []int{round % 2, 1 - round%2} {
+			rate, err := measureSteadyRate(dialers[i], storyConnections, r.length)
+			if err != nil {
+				return nil, err
+			}
+			rates[i] = append(rates[i], rate)
+			time.Sleep(r.length / 4) // the servers store what they have put off
+		}
+		ratios = append(ratios, rates[0][round]/rates[1][round])
+	}
+	return []any{page.Spread(rates[0]), page.Spread(rates[1]), page.Spread(ratios)}, nil
+}
+
+// withoutFollowers calls f with a new service whose followers are paused. They would have
+// processors of their own, and etcd has nothing like them.
+func withoutFollowers(o sites.Options, f func(*sites.Service) error) error {
+	return withFounded(o, func(s *sites.Service) error {
+		return s.WithoutFollowers(func() error { return f(s) })
+	})
+}
+
+func (r sectionRun) compareStory(o sites.Options) func() ([]any, error) {
+	return func() (cells []any, err error) {
+		if err := buildPeers("etcd"); err != nil {
+			return nil, err
+		}
+		err = withoutFollowers(o, func(s *sites.Service) error {
+			etcd, err := peers.StartEtcdAt(s.Orgs[0].Site, s.Orgs[1].Site, s.Orgs[2].Site)
+			if err != nil {
+				return err
+			}
+			defer etcd.Stop()
+			cells, err = r.compareRates(threeBanks(s), etcd.Creator(pledgeBytes))
+			return err
+		})
+		return cells, err
+	}
+}
+
+// measureInvoiceCost keeps the nodes busy, since a lone write has a signature to itself. So the
+// links have no delay, and only count.
+func (r sectionRun) measureInvoiceCost() (cells []any, err error) {
+	o := sites.Options{Program: r.program, App: invoiceSample}
+	err = withFounded(o, func(s *sites.Service) error {
+		invoices := r.size(20_000, 200)
+		m, err := s.StartMeter()
+		if err != nil {
+			return err
+		}
+		primary, errPrimary := m.Primary.NodePID()
+		backup, errBackup := m.Backups[0].NodePID()
+		before := [2]time.Duration{machine.CPU(primary), machine.CPU(backup)}
+		_, err = threeBanks(s).WriteAll(invoices, storyConnections)
+		t, errStop := m.Stop()
+		cells = []any{
+			microsecondsEach(machine.CPU(primary)-before[0], invoices),
+			microsecondsEach(machine.CPU(backup)-before[1], invoices),
+			float64(t.Sent) / float64(invoices), float64(t.Ledger) / float64(invoices),
+		}
+		return errors.Join(errPrimary, errBackup, err, errStop)
+	})
+	return cells, err
+}
+
+// withReleasedSample calls f with the primary of a new service that runs the invoice sample of
+// 0.5.0. That is a fixed workload, whatever becomes of the sample. counter is the expression for
+// the key under which it counts an invoice.
+func withReleasedSample(program, counter string, f func(primary *sites.Org) error) error {
+	dir, err := os.MkdirTemp("", "concordat-sample-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	for _, name := range []string{"app.json", "src/invoices.js"} {
+		text, err := exec.Command("git", "show", revision.Fifth+":"+invoiceSample+"/"+name).Output()
+		if err != nil {
+			return fmt.Errorf("%s of 0.5.0 needs a clone with its whole history: %w", name, err)
+		}
+		text = bytes.Replace(text, []byte("countFinanced(bank);"), []byte("countFinanced("+counter+");"), 1)
+		file := filepath.Join(dir, name)
+		err = errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, text, 0o644))
+		if err != nil {
+			return err
+		}
+	}
+	o := sites.Options{Program: program, App: dir, Loopback: true}
+	return withoutFollowers(o, func(s *sites.Service) error {
+		primary, _, err := s.Roles()
+		if err != nil {
+			return err
+		}
+		return f(primary)
+	})
+}
+
+func (r sectionRun) compareWithRelease() (cells []any, err error) {
+	released, err := revision.Build(".", revision.Fifth, "./node/cmd/concordat")
+	if err != nil {
+		return nil, err
+	}
+	err = withReleasedSample(r.program, "bank", func(ours *sites.Org) error {
+		return withReleasedSample(released, "bank", func(theirs *sites.Org) (err error) {
+			cells, err = r.compareRates(financier(ours, sites.Dave, financeRequest),
+				financier(theirs, sites.Dave, financeRequest))
+			return err
+		})
+	})
+	return cells, err
+}
+
+// compareOwnKeys counts invoices by seller. Each connection has a seller of its own, or all have
+// one.
+func (r sectionRun) compareOwnKeys() (cells []any, err error) {
+	err = withReleasedSample(r.program, "request.params.seller", func(primary *sites.Org) (err error) {
+		cells, err = r.compareRates(financier(primary, sites.Dave, financeRequest),
+			financier(primary, sites.Dave, func(int) []byte { return financeRequest(0) }))
+		return err
+	})
+	return cells, err
+}
