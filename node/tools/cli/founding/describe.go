@@ -158,6 +158,9 @@ func writeCharter(w io.Writer, c *founding.Charter, own string) {
 	} else if slices.ContainsFunc(c.Cards, founding.Card.IsHybrid) {
 		line("secrecy", "not post-quantum, since some cards were made without --post-quantum")
 	}
+	if c.Curve != "" {
+		line("curve", "the ledger is signed with %s, which is faster and weaker than %s", c.Curve, defaultCurve)
+	}
 	if c.Builtin != "" {
 		line("application", "%s, built in%s", c.Builtin, builtinDefaults[c.Builtin])
 	}
