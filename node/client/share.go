@@ -70,18 +70,9 @@ func (s *Submission) Missing() int {
 	return max(s.Threshold-s.Submitted, 0)
 }
 
-// encodeSubmission seals a share for the nodes if it was dealt to a hybrid key. The service has no
-// say in that: a node before 0.6.0 would take the share, and write all old secrets under RSA.
-func (c *Client) encodeSubmission(ctx context.Context, member string,
-	share []byte) ([]byte, error) {
-	dealt, err := c.EncryptedShare(ctx, member)
-	if refused, ok := errors.AsType[*ServiceError](err); ok &&
-		strings.HasPrefix(refused.Message, "Recovery share not found") {
-		err = nil // the service refuses the submission in its own words
-	}
-	if err != nil {
-		return nil, err
-	}
+// encodeSubmission seals a share for the nodes if it was dealt to a hybrid key. It never falls back
+// to the plain form: a node before 0.6.0 would take that, and write all old secrets under RSA.
+func encodeSubmission(member string, dealt *EncryptedShare, share []byte) ([]byte, error) {
 	if !keys.IsHybridCiphertext(dealt.Share) {
 		return json.Marshal(map[string][]byte{"share": share})
 	}
@@ -106,9 +97,25 @@ func (c *Client) encodeSubmission(ctx context.Context, member string,
 var ErrNotPostQuantum = errors.New("the share was not submitted, since the ledger's secrets would come under RSA")
 
 // SubmitShare submits a member's decrypted recovery share. A node that the service trusts reads it,
-// and seals it before it is written. The share of a hybrid key travels sealed for the nodes.
+// and seals it before it is written. SubmitShare asks the service which kind of key the share was
+// dealt to, so use SubmitOpenedShare for a hybrid key.
 func (c *Client) SubmitShare(ctx context.Context, m *Member, share []byte) (*Submission, error) {
-	payload, err := c.encodeSubmission(ctx, m.ID, share)
+	dealt, err := c.EncryptedShare(ctx, m.ID)
+	if refused, ok := errors.AsType[*ServiceError](err); ok &&
+		strings.HasPrefix(refused.Message, "Recovery share not found") {
+		err = nil // the service refuses the submission in its own words
+	}
+	if err != nil {
+		return nil, err
+	}
+	return c.SubmitOpenedShare(ctx, m, dealt, share)
+}
+
+// SubmitOpenedShare is SubmitShare for a share that the caller has opened from dealt. If that is
+// sealed for a hybrid key, the share travels sealed for the nodes, whatever a node answers later.
+func (c *Client) SubmitOpenedShare(ctx context.Context, m *Member, dealt *EncryptedShare,
+	share []byte) (*Submission, error) {
+	payload, err := encodeSubmission(m.ID, dealt, share)
 	if err != nil {
 		return nil, err
 	}

@@ -119,6 +119,7 @@ type approval struct {
 	// unrelated has the ids of proposals that are about something else.
 	unrelated map[string]bool
 	share     []byte // decrypted; kept, so that a passphrase is asked for once
+	sealed    []byte // the ciphertext of share
 	submitted *client.Submission
 	told      map[string]bool
 }
@@ -348,12 +349,14 @@ func (r *approval) handInShare(ctx context.Context, n *contact) error {
 			r.member.ID); err != nil {
 			return err
 		}
+		r.sealed = encrypted.Share
 		return nil // a person may have typed a passphrase meanwhile, so all is checked again
 	}
 	if _, err := verifyShare(r.share, encrypted.Commitments, r.member.ID); err != nil {
 		return err
 	}
-	s, err := n.SubmitShare(ctx, r.member, r.share)
+	encrypted.Share = r.sealed // a node that lags may show a share from before the hybrid key
+	s, err := n.SubmitOpenedShare(ctx, r.member, encrypted, r.share)
 	if err != nil {
 		return explainSubmitError(err)
 	}

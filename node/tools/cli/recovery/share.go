@@ -186,7 +186,7 @@ func (a app) submitShare(ctx context.Context, f *shareFlags) error {
 	if f.dryRun {
 		return a.Print(out, out.writeText)
 	}
-	return a.sendShare(ctx, f, service, m, plain, out)
+	return a.sendShare(ctx, f, service, m, encrypted, plain, out)
 }
 
 // checkOpening decides whether the service may get help, before the share is decrypted.
@@ -314,14 +314,14 @@ func describeShare(plain []byte) string {
 }
 
 func (a app) sendShare(ctx context.Context, f *shareFlags, service *client.Client, m *client.Member,
-	plain []byte, out *shareReport) error {
+	dealt *client.EncryptedShare, plain []byte, out *shareReport) error {
 	if f.VerifyEvidence == nil {
 		fmt.Fprintln(a.Err,
 			"warning: this node can read your share, and its code was not checked; --pin FILE does that, with the file that `concordat attest verify URL --pin FILE` wrote before the disaster")
 	} else if err := verifySecretHolders(ctx, service, f.VerifyEvidence); err != nil {
 		return err
 	}
-	s, err := service.SubmitShare(ctx, m, plain)
+	s, err := service.SubmitOpenedShare(ctx, m, dealt, plain)
 	if err != nil {
 		return explainSubmitError(err)
 	}

@@ -20,6 +20,7 @@ import (
 	"concordat/node/attest"
 	"concordat/node/attest/pin"
 	"concordat/node/attest/virtual"
+	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
@@ -37,6 +38,8 @@ type fakeService struct {
 	id        string // of the answering node
 	listed    []any  // its list of all nodes' evidence
 	leader    string // "" for none
+	// later replaces sealed after one answer, unless it is nil.
+	later map[string][]byte
 }
 
 // evidenceJSON returns evidence in the form in which a node lists it.
@@ -66,6 +69,9 @@ func (p *fakeService) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_ = json.NewEncoder(w).Encode(map[string]any{
 			"memberId": member, "encryptedShare": p.sealed[member],
 		})
+		if p.later != nil {
+			p.sealed = p.later
+		}
 	default:
 		writeRefusal(w, `404 ResourceNotFound "Recovery share not found."`)
 	}
@@ -189,6 +195,27 @@ func TestShareIsDecryptedAndSubmitted(t *testing.T) {
 		if strings.Contains(got.Out, base64.StdEncoding.EncodeToString(w.shares[i])) {
 			t.Error("the share is printed")
 		}
+	}
+}
+
+// A host has recovered with nodes of 0.5.0. It leads the member's later requests to one that lags,
+// and so has an older share of the member, or none.
+func TestAHybridShareIsNotSentPlainAfterAnotherAnswer(t *testing.T) {
+	for _, hasOlder := range []bool{true, false} {
+		w := newRecoveryFixture(t, 1, 1)
+		w.later = map[string][]byte{}
+		if hasOlder {
+			w.later = w.sealed
+		}
+		id := fixture.Must(client.MemberIDOf(fixture.File(t, w.memberFile(0, "cert"))))(t)
+		key := fixture.Must(keys.GenerateHybridKey())(t)
+		w.writeText("member0_enc_privk.pem", fixture.Must(key.PEM())(t))
+		public := fixture.Must(keys.ParseRecipientPEM(fixture.Must(key.PublicPEM())(t)))(t)
+		w.sealed = map[string][]byte{
+			id: fixture.Must(public.Seal(rand.Reader, keys.ShareFor(id), w.shares[0]))(t),
+		}
+		w.submit(0).Exits(cmdutil.ExitRefused).PrintsStderr("would come under RSA")
+		fixture.Equal(t, len(w.submitted), 0)
 	}
 }
 
