@@ -73,8 +73,11 @@ type ExistingKey struct {
 // InitMember makes the keys, the card and the profile of an organisation. It makes no member's key
 // if there is an existing one. It overwrites nothing.
 func InitMember(ctx context.Context, dir, name string, existing *ExistingKey) (*Folder, error) {
-	return initMember(ctx, dir, name, existing,
-		func() (*keys.EncryptionKey, error) { return keys.GenerateEncryptionKey(rand.Reader) })
+	return initMember(ctx, dir, name, existing, generateRSAKey)
+}
+
+func generateRSAKey() (*keys.EncryptionKey, error) {
+	return keys.GenerateEncryptionKey(rand.Reader)
 }
 
 // InitHybridMember is InitMember with a hybrid recovery key in place of an RSA key.

@@ -20,7 +20,7 @@ type cardHolder struct {
 // organisations are made once, since recovery keys take long.
 var organisations = sync.OnceValues(func() (list []cardHolder, err error) {
 	for _, name := range []string{"alice", "bob", "eve"} {
-		id, _, err := generateKeys(name)
+		id, _, err := generateKeys(name, generateRSAKey)
 		if err != nil {
 			return nil, err
 		}
