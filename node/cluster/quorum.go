@@ -94,7 +94,7 @@ func (c *Channels) pingNode(ctx context.Context, nodeID string,
 	}
 	response, err := call(ctx, a, peer.KindPing, nil)
 	if _, refused := errors.AsType[*peer.RemoteError](err); refused {
-		// It is alive. An older release knows no ping, and a joining node may not know this one yet.
+		// An older release knows no ping, and a joining node may not know this one yet.
 		return !isUnknownCall(err), nil
 	}
 	return len(response) > 0, err

@@ -13,6 +13,8 @@ import (
 	"concordat/tests/fixture"
 )
 
+var noLog = slog.New(slog.DiscardHandler)
+
 // drainingNode records whether it was still ready when it asked the other nodes.
 type drainingNode struct {
 	runningNode
@@ -40,7 +42,7 @@ func TestAStoppingNodeIsUnreadyBeforeItAsksTheOthers(t *testing.T) {
 			cancel()
 		}
 		n := new(drainingNode)
-		s := shutdown{node: n, signals: signals, ignoresFirst: true, log: slog.New(slog.DiscardHandler)}
+		s := shutdown{node: n, signals: signals, ignoresFirst: true, log: noLog}
 		fixture.Check(t, s.wait(ctx))
 		cancel()
 		fixture.Equal(t, *n, drainingNode{unready: true}, name)
@@ -88,9 +90,7 @@ func TestAStoppingNodeWaitsForTheQuorumWithinItsTimeout(t *testing.T) {
 			signals <- syscall.SIGTERM
 			defer time.AfterFunc(c.signalAfter, func() { signals <- syscall.SIGTERM }).Stop()
 			n := &neededNode{sparedAt: began.Add(c.neededFor), isInPair: c.isInPair}
-			s := shutdown{
-				node: n, signals: signals, drainTimeout: c.timeout, log: slog.New(slog.DiscardHandler),
-			}
+			s := shutdown{node: n, signals: signals, drainTimeout: c.timeout, log: noLog}
 			fixture.Check(t, s.wait(t.Context()))
 			waited := time.Since(began)
 			fixture.Equal(t, c.least <= waited && waited <= c.most, true, name, waited)
@@ -103,6 +103,6 @@ func TestAFailureEndsTheWaitForTheQuorum(t *testing.T) {
 	n := &neededNode{sparedAt: time.Now().Add(time.Hour), failed: make(chan error, 1)}
 	cause := errors.New("the disk is gone")
 	n.failed <- cause
-	s := shutdown{node: n, log: slog.New(slog.DiscardHandler)}
+	s := shutdown{node: n, log: noLog}
 	fixture.Equal(t, errors.Is(s.drain(t.Context(), time.Hour), cause), true)
 }

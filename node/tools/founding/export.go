@@ -74,7 +74,7 @@ func (f *Folder) IsOfPod() bool {
 		f.Profile.MemberKey == f.path(memberKeyFile)
 }
 
-// InPod returns the addresses with the binds of a pod, whose own address nobody knows beforehand.
+// InPod returns the addresses with the binds of a pod, whose own address changes at each start.
 func (a Addresses) InPod() (Addresses, error) {
 	for _, bind := range []*string{&a.rpcBind, &a.peerBind} {
 		if _, port, _ := net.SplitHostPort(*bind); !config.IsWildcardAddress(*bind) {

@@ -18,6 +18,7 @@ import (
 	"sync"
 	"time"
 
+	"concordat/ledger/base/retry"
 	"concordat/node/boot"
 	"concordat/node/client"
 )
@@ -113,8 +114,10 @@ func expectInstruction(from io.Reader, want boot.Instruction) error {
 }
 
 // AwaitInstruction writes the instruction to found into a node's folder, once the founder's own
-// folder has handed it over. It closes the listener.
-func AwaitInstruction(ctx context.Context, l net.Listener, nodeDir string) error {
+// folder has handed it over. It returns without one when knowsService says so, which it asks
+// every second. It closes the listener.
+func AwaitInstruction(ctx context.Context, l net.Listener, nodeDir string,
+	knowsService func() bool) error {
 	var callers sync.WaitGroup
 	defer callers.Wait()
 	ctx, end := context.WithCancelCause(ctx)
@@ -124,10 +127,17 @@ func AwaitInstruction(ctx context.Context, l net.Listener, nodeDir string) error
 	if err != nil {
 		return err
 	}
-	received := errors.New("the instruction is there")
+	over := errors.New("the wait is over")
+	callers.Go(func() {
+		for retry.Sleep(ctx, time.Second) == nil {
+			if knowsService() {
+				end(over)
+			}
+		}
+	})
 	for {
 		plain, err := l.Accept()
-		if cause := context.Cause(ctx); err != nil && cause == received {
+		if cause := context.Cause(ctx); err != nil && cause == over {
 			return nil
 		} else if err != nil && cause != nil {
 			return cause
@@ -147,7 +157,7 @@ func AwaitInstruction(ctx context.Context, l net.Listener, nodeDir string) error
 				return
 			}
 			_, _ = conn.Write(done.Encode()) // or else the founder sees the service
-			end(received)
+			end(over)
 		})
 	}
 }

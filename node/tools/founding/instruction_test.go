@@ -31,13 +31,14 @@ func TestOnlyItsOperatorHandsAPodTheInstruction(t *testing.T) {
 	taskOf := func(dir string) boot.Task { return fixture.Must(boot.ReadInstruction(dir))(t).Task }
 	l := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
 	address, ended := l.Addr().String(), make(chan error, 1)
-	go func() { ended <- AwaitInstruction(t.Context(), l, pod) }()
+	go func() { ended <- AwaitInstruction(t.Context(), l, pod, func() bool { return false }) }()
 
 	silent := fixture.Must(net.Dial("tcp", address))(t)
 	defer silent.Close()
 	fixture.Equal(t, handOver(t.Context(), stranger, address) != nil, true)
 	fixture.Equal(t, taskOf(stranger), boot.FoundTask, "it keeps what it could not hand over")
-	for dir, protocols := range map[string][]string{stranger: {handOverProtocol}, workstation: nil} {
+	refused := map[string][]string{stranger: {handOverProtocol}, workstation: nil}
+	for dir, protocols := range refused {
 		settings := fixture.Must(operatorTLS(dir))(t)
 		settings.VerifyConnection, settings.NextProtos = nil, protocols
 		conn := fixture.Must(tls.Dial("tcp", address, settings))(t)

@@ -200,7 +200,8 @@ func (f *Folder) AwaitOpening(ctx context.Context, inv *Invitation, a Actor) err
 		return err
 	}
 	defer s.close()
-	if err := s.poll(ctx, 0, func(context.Context) error { return f.pin(s.serviceCert) }); err != nil {
+	pin := func(context.Context) error { return f.pin(s.serviceCert) }
+	if err := s.poll(ctx, 0, pin); err != nil {
 		return err
 	}
 	if err := s.poll(ctx, 0, s.checkOpen); err != nil {

@@ -100,7 +100,7 @@ func (s *session) refresh(ctx context.Context) error {
 			return err
 		}
 	}
-	// If that fails, the next lines say whether the address answers, or the pod has the instruction.
+	// If this fails, the lines below report an address that does not answer.
 	if s.instructedDir != "" && s.pinned == "" &&
 		handOver(ctx, s.instructedDir, s.charter.Address) == nil {
 		s.instructedDir = ""

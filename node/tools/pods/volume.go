@@ -156,5 +156,6 @@ func (v Volume) NewRequest(part founding.Files) (time.Time, error) {
 
 // EndRequest notes that the volume has dealt with the part's request.
 func (v Volume) EndRequest(part founding.Files) error {
-	return v.write(founding.Files{requestFile: part[requestFile]}, func(string) bool { return false })
+	request := founding.Files{requestFile: part[requestFile]}
+	return v.write(request, func(string) bool { return false })
 }

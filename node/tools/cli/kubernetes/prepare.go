@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/ledger/base/retry"
 	"concordat/node/client/profile"
 	"concordat/node/config"
 	"concordat/node/tools/cli/cmdutil"
@@ -33,7 +32,8 @@ func (a app) prepareCmd() *cobra.Command {
 }
 
 // newPrepareCmd completes a command. run gets the folder of the Secret.
-func newPrepareCmd(c *cobra.Command, run func(ctx context.Context, from string) error) *cobra.Command {
+func newPrepareCmd(c *cobra.Command,
+	run func(ctx context.Context, from string) error) *cobra.Command {
 	from := c.Flags().String("from", "/etc/concordat/secret", "folder at which the Secret is mounted")
 	c.Args = cmdutil.ExactArgs(0, "no arguments")
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -140,9 +140,6 @@ func (n *nodePod) prepare(ctx context.Context, from string) error {
 	}
 }
 
-// secretPollInterval is how often a waiting pod looks whether the kubelet has a newer Secret.
-const secretPollInterval = time.Second
-
 // awaitFounding returns when the volume has the instruction to found, or the Secret a service.
 func (n *nodePod) awaitFounding(ctx context.Context, from string, c *config.Node) error {
 	l, err := net.Listen("tcp", founding.MainBind(c))
@@ -151,19 +148,10 @@ func (n *nodePod) awaitFounding(ctx context.Context, from string, c *config.Node
 	}
 	fmt.Fprintln(n.Err, "this node knows no service, and waits. To found the service, run `concordat join service.invitation --wait` in the founder's folder. "+
 		"If it was founded before, and this volume is new, run `concordat kubernetes export` there, and apply its Secret")
-	waiting, end := context.WithCancel(ctx)
-	defer end()
-	go func() { // ends with this function
-		for retry.Sleep(waiting, secretPollInterval) == nil {
-			if part, _ := pods.ReadPart(from, pods.NodeKey); part[founding.NodeTrustFile] != nil {
-				end()
-			}
-		}
-	}()
-	if err := founding.AwaitInstruction(waiting, l, founding.NodeDir); waiting.Err() == nil {
-		return err
-	}
-	return ctx.Err()
+	return founding.AwaitInstruction(ctx, l, founding.NodeDir, func() bool {
+		part, _ := pods.ReadPart(from, pods.NodeKey) // the kubelet brings a newer Secret by itself
+		return part[founding.NodeTrustFile] != nil
+	})
 }
 
 func (n *nodePod) recoverIfAsked(ctx context.Context, part founding.Files) error {
