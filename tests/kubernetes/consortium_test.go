@@ -37,6 +37,7 @@ func TestThreeOrganisations(t *testing.T) {
 	c.runSection("## Install the chart")
 	c.awaitHealth()
 	c.dave = c.deployApp()
+	c.carol.run("concordat gov new trigger_snapshot --vote") // an open proposal breaks no release
 	c.runSection("## Check a release")
 	c.checkKeys()
 	c.dave.during(func() {
@@ -59,7 +60,8 @@ func TestThreeOrganisations(t *testing.T) {
 	c.awaitHealth()
 	c.checkRecoveries(2)
 	c.dave.check()
-	c.runBlocks(blocks(t, "KUBERNETES.md", "## Check a release")...)
+	c.runSection("## Check a release")
+	c.checkKeys()
 	c.alice.run(`set -a; . ./store.env
 		concordat backup restore s3://backups/ledger ../restored --s3-endpoint https://s3.example.com
 		concordat ledger verify ../restored/ledger --service-cert ca_cert.pem`)
@@ -80,9 +82,9 @@ func (c *consortium) checkKeys() {
 				kubectl -n ledger get secret ledger -o "jsonpath={.data.$part\.zip}" | base64 -d > $part.zip
 				` + *tools + `/debian/bin/busybox unzip -p $part.zip > $part
 			done`)
-		// finds looks for the second line of a key's file, which no other key has.
+		// finds looks for the second line of a key's text, which no other key has.
 		finds := func(key string) string {
-			return `grep -rlF -- "$(sed -n 2,3p ` + key + ` | tail -n 1)" ../secret ` + *state + "/volumes"
+			return `grep -rlF -- "$(sed -n 3p ` + key + `)" ../secret ` + *state + "/volumes"
 		}
 		fixture.Contains(c.t, s.run(finds("operator_privk.pem")), "../secret/node\n", s.volume("data-ledger-0"))
 		for _, key := range []string{"member_privk.pem", "member_enc_privk.pem"} {
@@ -161,14 +163,27 @@ func (c *consortium) loseOneVolume() {
 	}
 }
 
-// loseAllVolumes waits for the next scheduled backups, and then destroys all else in the cluster.
+// awaitBackup waits until a scheduled backup has run that began after a time.
+func (s *site) awaitBackup(after time.Time) {
+	s.t.Helper()
+	s.await(`kubectl -n ledger get jobs -o json | jq -e 'any(.items[].status;
+		.startTime > "` + after.UTC().Format(time.RFC3339) + `" and .succeeded == 1)'`)
+}
+
+// loseAllVolumes waits for scheduled backups, of which Alice's is the newest. It then destroys the
+// volumes of all nodes and followers.
 func (c *consortium) loseAllVolumes() {
 	c.awaitHealth()
-	since := time.Now().UTC().Format(time.RFC3339)
+	began := time.Now()
+	for _, s := range []*site{c.bob, c.carol} {
+		s.awaitBackup(began)
+		s.run(`kubectl -n ledger patch cronjob ledger-backup -p '{"spec": {"suspend": true}}'`)
+		s.await(`kubectl -n ledger get jobs -o json | jq -e 'all(.items[].status; .active == null)'`)
+	}
+	c.dave.call()
+	c.alice.awaitBackup(time.Now())
 	var folders []string
 	for _, s := range c.sites {
-		s.await(`kubectl -n ledger get jobs -o json |
-			jq -e 'any(.items[].status; .startTime > "` + since + `" and .succeeded == 1)'`)
 		folders = append(folders, s.volume("data-ledger-0"), s.volume("data-ledger-follower-0"))
 	}
 	for _, s := range c.sites {
@@ -177,7 +192,51 @@ func (c *consortium) loseAllVolumes() {
 	c.alice.run(`kubectl delete pods --all-namespaces -l example.com/owner --grace-period=1
 		rm -r ` + strings.Join(folders, " "))
 	for _, s := range c.sites {
-		s.await("kubectl -n ledger get pod ledger-0 -o jsonpath={.status.phase} | grep Running")
+		s.awaitNewPod()
 	}
-	c.alice.refuse("concordat status", "")
+	c.alice.refuse("concordat status", "not known to be open")
+}
+
+// TestTheDefaults has one organisation install with no values of its own but the image, so that its
+// backup is on a volume. It uninstalls and installs again, and then loses the node's volume.
+func TestTheDefaults(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, "alone-", "alice")
+	s := g.sites[0]
+	g.runSection("## Prepare the cluster")
+	s.run(`sed -i /^backup:/d site.yaml
+		concordat init member alice
+		concordat init service alice.card --address alice.example.com:8000
+		concordat kubernetes export --namespace ledger
+		kubectl apply -f kubernetes/secret.yaml
+		` + install + `
+		concordat join service.invitation --wait
+		concordat kubernetes export
+		kubectl apply -f kubernetes/secret.yaml`)
+	s.run(blocks(t, "DEPLOY.md", "## Deploy your app")[0].Script) // her vote decides
+	dave := &caller{site: s}
+	dave.call()
+	s.run("helm test ledger -n ledger")
+
+	s.run(`helm uninstall ledger -n ledger --wait --cascade foreground
+		` + install + `
+		concordat status --wait`)
+	dave.check()
+
+	s.run(`helm test ledger -n ledger
+		concordat backup run ../copy
+		kubectl -n ledger delete pvc data-ledger-0 --wait=false
+		kubectl -n ledger delete pod ledger-0 --grace-period=1`)
+	s.awaitNewPod()
+	steps := blocks(t, "KUBERNETES.md", "### Recover from the backup")
+	steps[1].Script = "# alice\nconcordat recover approve ../copy\n"
+	g.runBlocks(steps...)
+	dave.check()
+	s.run("helm test ledger -n ledger")
+}
+
+// awaitNewPod waits until the node runs on an empty volume.
+func (s *site) awaitNewPod() {
+	s.t.Helper()
+	s.await("kubectl -n ledger get pod ledger-0 -o jsonpath={.status.phase} | grep Running")
 }

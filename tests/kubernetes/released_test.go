@@ -76,7 +76,7 @@ func TestExistingFoldersComeAcross(t *testing.T) {
 	c.dave.call()
 
 	useCurrent()
-	c.runBlocks(blocks(t, "KUBERNETES.md", "## Restart and upgrade")[0])
+	c.runBlocks(blocks(t, "KUBERNETES.md", "## Restart and upgrade")[1])
 	c.dave.during(func() {
 		// Carol's release first goes on with its values. The others come across with the old image.
 		c.carol.run(`helm upgrade ledger "$CHART" -n ledger --reuse-values
@@ -168,6 +168,55 @@ func TestAFoundingReleaseGoesOn(t *testing.T) {
 			s.volume(fmt.Sprint("data-ledger-", i))))
 	}
 	s.run(inCluster + "concordat backup run backup --url https://ledger-0.alice.example.com:8000")
+	s.publishPods()
+	s.moveToNewRelease()
+}
+
+// publishPods has the pods tell others their external names, for which each needs a vote.
+func (s *site) publishPods() {
+	s.run(`helm upgrade ledger "$CHART" -n ledger --reuse-values --set external.publish=true`)
+	for i := range 3 {
+		s.run(inCluster + fmt.Sprint("kubectl -n ledger delete pod ledger-", i) + `
+			concordat node replace --wait --submit` + asAlice)
+		s.awaitVoters()
+	}
+	s.run(inCluster + "concordat status --probe")
+	nodes := s.run(inCluster + `curl -sS --cacert ca_cert.pem "$CONCORDAT_URL/node/network/nodes?status=Trusted"`)
+	fixture.Equal(s.t, strings.Contains(nodes, ".svc"), false, "an internal name is published")
+}
+
+// moveToNewRelease takes the manual's five steps from a release that founded its service.
+func (s *site) moveToNewRelease() {
+	g := newGroup(s.t, "moved-", "alice")
+	moved, old := g.sites[0], "https://ledger-0."+s.namespace+".example.com:8000"
+	ids := func(status string) string {
+		return `$(curl -sS --cacert ca_cert.pem "` + old + `/node/network/nodes?status=` + status +
+			`" | jq -er '.nodes[].node_id')`
+	}
+	s.run(inCluster + "concordat gov record alice=operator_cert.pem --vote" + asAlice + `
+		cp alice_privk.pem ` + moved.dir + `/member_privk.pem
+		cp alice_enc_privk.pem ` + moved.dir + `/member_enc_privk.pem
+		cp operator_privk.pem ` + moved.dir)
+	oldNodes := strings.Fields(s.run("echo " + ids("Trusted")))
+	g.runSection("## Prepare the cluster")
+	moved.run("concordat join " + old + ` --address alice.example.com:8000
+		concordat gov new set_follower_keys --vote
+		concordat gov follower-key
+		concordat kubernetes export --namespace ledger --add-names
+		kubectl apply -f kubernetes/secret.yaml
+		` + install)
+	moved.await("id=" + ids("Pending"))
+	moved.run("concordat gov new transition_node_to_trusted --vote --node " + ids("Pending") + `
+		kubectl -n ledger rollout status statefulset/ledger`)
+	for _, id := range oldNodes {
+		moved.run("concordat gov new remove_node --vote --node " + id)
+		moved.await("curl -sS --cacert ca_cert.pem https://ledger.ledger.svc:8000/node/network/removable_nodes | grep " + id)
+	}
+	moved.run(`concordat kubernetes export
+		kubectl apply -f kubernetes/secret.yaml`)
+	s.run("helm uninstall ledger -n ledger --wait --cascade foreground")
+	moved.run("helm test ledger -n ledger")
+	fixture.Contains(s.t, moved.run("concordat status"), "1 of 1 alive")
 }
 
 // TestTheLinesOfTheReleaseStillFound runs the manual of 0.5.0 with today's chart and program.

@@ -91,7 +91,7 @@ func (g *group) remove() {
 
 var (
 	namespaceWord = regexp.MustCompile(`(-n |namespace |namespaces/|backups/)ledger\b`)
-	organisation  = regexp.MustCompile(`\b(alice|bob|carol)\.example\.com`)
+	organisation  = regexp.MustCompile(`(^|[^-\w])((?:alice|bob|carol)\.example\.com)`)
 	installLine   = regexp.MustCompile(`helm upgrade --install (.*)`)
 	proposalState = regexp.MustCompile(`(?m)^([0-9a-f]{64}) (Open|Accepted)`)
 )
@@ -102,7 +102,7 @@ func (s *site) adapt(lines string) string {
 		lines = installLine.ReplaceAllString(lines, "helm template --skip-tests $1 | kubectl apply -f -")
 	}
 	lines = namespaceWord.ReplaceAllString(lines, "${1}"+s.namespace)
-	lines = organisation.ReplaceAllString(lines, s.prefix+"$0")
+	lines = organisation.ReplaceAllString(lines, "${1}"+s.prefix+"$2")
 	return strings.NewReplacer(
 		".ledger.svc", "."+s.namespace+".svc",
 		"-f site.yaml", "-f site.yaml -f ../test.yaml",

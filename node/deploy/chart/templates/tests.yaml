@@ -43,7 +43,7 @@ spec:
   containers:
     - name: status
       {{- include "tool" (list . $follower.resources) | nindent 6 }}
-      args: [follow, status, follower, --wait, --timeout=1m, --profile=none]
+      args: [follow, status, follower, --wait, --running, --timeout=1m, --profile=none]
       volumeMounts:
         - {name: data, mountPath: /data, readOnly: true}
   volumes:
