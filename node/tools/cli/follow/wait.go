@@ -25,7 +25,7 @@ func (f *waitFlags) addFlags(c *cobra.Command) {
 	c.Flags().StringVar(&f.reached, "reached", "",
 		"exit code 5 unless the follower remembers the ledger up to the seqno of this transaction")
 	c.Flags().BoolVar(&f.running, "running", false,
-		"wait until the follower writes its next status, which takes ten seconds at most; exit code 5 after --timeout")
+		"wait until the follower writes its next status, which takes ten seconds at most; exit code 5 after --timeout. Of the alerts with exit code 3, only trouble then counts")
 	f.AddFlags(c, "the follower remembers a root, or has --reached a transaction")
 }
 

@@ -107,7 +107,7 @@ func (a app) statusCmd() *cobra.Command {
 			if err := wait.waitReached(c.Context(), dir); err != nil {
 				return err
 			}
-			return a.printStatus(c.Context(), dir, maxAge)
+			return a.printStatus(c.Context(), dir, maxAge, wait.running)
 		},
 	}
 	cmdutil.UseProfile(c)
@@ -117,7 +117,9 @@ func (a app) statusCmd() *cobra.Command {
 	return c
 }
 
-func (a app) printStatus(ctx context.Context, dir string, maxAge time.Duration) error {
+// printStatus with isOwnHealth lets no alert fail that only asks something of the member.
+func (a app) printStatus(ctx context.Context, dir string, maxAge time.Duration,
+	isOwnHealth bool) error {
 	s, err := follow.MemoryIn(dir).Status()
 	if errors.Is(err, fs.ErrNotExist) {
 		return cmdutil.Behind(fmt.Errorf("no follower has run in %s: name the folder of its --to", dir))
@@ -144,7 +146,7 @@ func (a app) printStatus(ctx context.Context, dir string, maxAge time.Duration) 
 			s.At.UTC().Format(time.RFC3339)))
 	case has(func(k alert.Kind) bool { return k == alert.Lag }):
 		return cmdutil.Behind(errAlerts)
-	case len(s.Alerts) > 0:
+	case has(func(k alert.Kind) bool { return !isOwnHealth || k == alert.Trouble }):
 		return cmdutil.NotReady(errAlerts)
 	}
 	return nil

@@ -106,7 +106,7 @@ func (a app) prepareNodeCmd() *cobra.Command {
 			"founder's folder tells it to found one. That happens once, so a lost volume founds no second service.\n\n" +
 			"If the Secret is from `export --recover`, it restores --backup as `recover start` does, and the node begins the\n" +
 			"recovery. It does not if this volume has done so, if the service answers, or if the backup has grown since the export.",
-		Example: "  concordat kubernetes prepare node --overrides '{\"snapshots\": {\"tx_count\": 1000}}' --backup s3://backups/ledger",
+		Example: "  concordat kubernetes prepare node --backup s3://backups/ledger",
 	}}
 	n.cmd.Flags().StringVar(&n.overrides, "overrides", "{}",
 		"JSON object to merge into the node's configuration; null removes a key")
