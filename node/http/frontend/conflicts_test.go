@@ -311,6 +311,17 @@ func TestEachClientsHotKeyIsGuessed(t *testing.T) {
 	})
 }
 
+func TestManyClientsKeepNoGuessOut(t *testing.T) {
+	var gs guesses
+	for n := range 2 * maxGuesses {
+		key := guessKey{client: fmt.Sprint(n)}
+		gs.propose([]guessKey{key}, []kv.Claim{{Access: kv.Reads | kv.Writes}})
+		if gs[key] == nil || len(gs) > maxGuesses {
+			t.Fatalf("client %d has the guess %v, among %d", n, gs[key], len(gs))
+		}
+	}
+}
+
 // Consensus learns of a queue from those who are in it, and from nobody else.
 func TestATurnReportsTheQueueBehindIt(t *testing.T) {
 	withContention(t, func(t *testing.T, w *contended) {

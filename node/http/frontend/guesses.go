@@ -25,7 +25,6 @@ const (
 	minGuessScore = 8
 	maxGuessScore = 16
 	guessPenalty  = 4
-	// maxGuesses bounds all guesses. Those of single clients take at most half.
 	maxGuesses = 1024
 )
 
@@ -43,19 +42,22 @@ func (c *Context) guessKeys() []guessKey {
 	return []guessKey{own, all}
 }
 
-// propose begins a guess for each key without one.
+// propose begins a guess for each key without one. If the table is full, the new guess displaces a
+// random one, so that a caller with many certificates cannot keep others out.
 func (gs *guesses) propose(keys []guessKey, claims []kv.Claim) {
 	at := slices.IndexFunc(claims, func(c kv.Claim) bool { return c.Access == kv.Reads|kv.Writes })
 	for _, key := range keys {
-		limit := maxGuesses
-		if key.client != "" {
-			limit /= 2
-		}
-		if at < 0 || (*gs)[key] != nil || len(*gs) >= limit {
+		if at < 0 || (*gs)[key] != nil {
 			continue
 		}
 		if *gs == nil {
 			*gs = guesses{}
+		}
+		for other := range *gs {
+			if len(*gs) < maxGuesses {
+				break
+			}
+			delete(*gs, other)
 		}
 		(*gs)[key] = &guess{resource: claims[at].Resource, score: 1}
 	}
