@@ -37,7 +37,7 @@ func CheckProposal(ctx context.Context, service *client.Client, text []byte) (wa
 	if warnings, err = loadApps(ctx, text); err != nil || service == nil {
 		return warnings, err
 	}
-	return warnings, checkFeatures(ctx, service, listFeatures(ParseCode(text)))
+	return warnings, checkFeatures(ctx, service, listFeatures(text))
 }
 
 func loadApps(ctx context.Context, text []byte) (warnings []string, err error) {
@@ -65,16 +65,17 @@ func loadApps(ctx context.Context, text []byte) (warnings []string, err error) {
 	return warnings, nil
 }
 
-// accessTables has the tables of the actions that decide who may call, and that a primary of an
-// earlier release would accept although it ignores them.
+// accessTables has the tables of the actions that decide who may call or decrypt, and that a
+// primary of an earlier release would accept although it ignores them.
 var accessTables = map[string]string{
 	"set_organisation_authority": tables.OrgAuthoritiesTable,
 	"set_closed_service":         tables.ClosedServiceTable,
+	"set_post_quantum":           tables.PostQuantumTable,
 }
 
 // listFeatures returns the features that a node would find in the rows of a proposal.
-func listFeatures(code *Code) []string {
-	store := kv.NewMemory()
+func listFeatures(text []byte) []string {
+	code, store := ParseCode(text), kv.NewMemory()
 	defer store.Close()
 	tx := store.Begin()
 	defer tx.Release()
@@ -90,6 +91,12 @@ func listFeatures(code *Code) []string {
 	for _, name := range code.Others {
 		if table, ok := accessTables[name]; ok {
 			put(table, map[string]string{name: "{}"})
+		}
+	}
+	p, _ := action.ParseProposal(text) // a text that is not JSON has no actions
+	for i, proposed := range p.Actions {
+		if key, ok := proposed.Args().Get("encryption_pub_key").Str(); ok {
+			put(tables.MembersEncryption, map[string]string{fmt.Sprint(i): key})
 		}
 	}
 	return features.Used(tx)

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"testing"
 
+	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
@@ -15,6 +16,8 @@ func TestAProposalMayNeedOnlyWhatAllNodesHave(t *testing.T) {
 	const app = `{"name":"set_js_app","args":{"bundle":{"metadata":{"endpoints":{"/a":{"get":{
 		"js_module":"a.js","js_function":"f","mode":"readonly","authn_policies":["org_cert"],
 		"confidential":true}}}},"modules":[{"name":"a.js","module":"export function f() {}"}]}}}`
+	key := fixture.Must(fixture.Must(keys.GenerateHybridKey())(t).PublicPEM())(t)
+	hybrid := fmt.Sprintf(`{"name":"set_member","args":{"encryption_pub_key":%q}}`, key)
 	for _, c := range []struct{ action, seat, version, lacks string }{
 		{app, `{"version":"0.6.0-dev"}`, "", ""},
 		{app, `{"version":"0.6.0"},{"version":"0.5.0-dev"}`, "", "lacks confidential (since 0.6.0):"},
@@ -23,6 +26,8 @@ func TestAProposalMayNeedOnlyWhatAllNodesHave(t *testing.T) {
 		{app, "", "ccf-7.0.0-concordat-0.1.0+dev", `"0.3.0", lacks org_cert`},
 		{app, "", "ccf-7.0.0", ""},
 		{`{"name":"set_closed_service"}`, `{"version":"0.5.0"}`, "", "lacks closed_service"},
+		{`{"name":"set_post_quantum"}`, `{"version":"0.5.0"}`, "", "lacks post_quantum"},
+		{hybrid, `{"version":"0.5.0"}`, "", "lacks hybrid_keys"},
 		{`{"name":"set_user"}`, `{"version":"0.1.0"}`, "", ""},
 	} {
 		flags := pki.Flags(t, func(w http.ResponseWriter, _ *http.Request) {

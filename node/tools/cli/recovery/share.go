@@ -180,7 +180,7 @@ func (a app) submitShare(ctx context.Context, f *shareFlags) error {
 		return err
 	}
 	if f.checkOnly && !out.Checked {
-		return cmdutil.NotReady(errors.New("the recovery key opens the share, but the service deals shares of CCF's format, which cannot be checked: members turn verifiable ones on with set_service_configuration and verifiable_shares"))
+		return cmdutil.NotReady(errors.New("the recovery key opens the share, but the service deals shares of CCF's format, which cannot be checked: members turn verifiable ones on with set_service_configuration and verifiable_shares, unless the service has the post-quantum rule"))
 	}
 	out.Kind = describeShare(plain)
 	if f.dryRun {
