@@ -25,7 +25,7 @@ const (
 	minGuessScore = 8
 	maxGuessScore = 16
 	guessPenalty  = 4
-	maxGuesses = 1024
+	maxGuesses    = 1024
 )
 
 // guesses has the guesses of a conflictQueue, whose lock guards it.
