@@ -96,6 +96,27 @@ func parseRequest(request []byte) (*list, []*x509.Certificate, error) {
 	return l, sent, err
 }
 
+// maxEarlierListBytes is how 0.5.0 bounded a list in DER.
+const maxEarlierListBytes = 512 << 10
+
+// parseEarlierRequest reads a request that a node of 0.5.0 has recorded. That release bounded only
+// the whole list, so any part of it may be larger than parseRequest allows.
+func parseEarlierRequest(request []byte) (*list, []*x509.Certificate, error) {
+	lists, certs, err := splitRequest(request)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(lists) != 1 || len(lists[0]) > maxEarlierListBytes {
+		return nil, nil, fmt.Errorf("a node of 0.5.0 records one list, of at most %d bytes", maxEarlierListBytes)
+	}
+	whole, err := x509.ParseRevocationList(lists[0])
+	if err != nil {
+		return nil, nil, explainMalformed(err)
+	}
+	sent, err := parseChain(certs)
+	return &list{RevocationList: whole}, sent, err
+}
+
 func explainMalformed(err error) error {
 	return fmt.Errorf("the body is no certificate revocation list of version 2 (%.200v): make one with `openssl ca -gencrl` and a crlnumber", err)
 }

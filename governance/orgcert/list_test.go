@@ -118,6 +118,21 @@ func TestTheLastListOfAnEarlierPrimarySupersedes(t *testing.T) {
 	fixture.Fails(t, w.revoke("north", old), "superseded")
 }
 
+func TestAnAuditTakesEachListThatAnEarlierPrimaryTook(t *testing.T) {
+	w := newWorld(t)
+	pay := pki.Client(t, "pay", w.north)
+	withExtension := func(size int) []byte {
+		return w.north.SignListWith(t, critical(oidIssuerAltName, make([]byte, size)...),
+			listed(pay, 1))
+	}
+	tx := w.store.Begin()
+	defer tx.Release()
+	r := fixture.Must(VerifyEarlierRevocation(tx, "north", withExtension(maxHeadBytes), now))(t)
+	fixture.SlicesEqual(t, r.Keys, []string{revocationKey(w.north.Cert, pay.Cert.SerialNumber)})
+	_, err := VerifyEarlierRevocation(tx, "north", withExtension(maxEarlierListBytes), now)
+	fixture.Fails(t, err, "records one list")
+}
+
 func TestAListThatNodesCannotHonourIsRefused(t *testing.T) {
 	w := newWorld(t)
 	pay := pki.Client(t, "pay", w.north)

@@ -102,7 +102,7 @@ func Revoke(tx *kv.Tx, name string, request []byte, now time.Time) (*Revocation,
 // VerifyRevocation returns what Revoke would write.
 func VerifyRevocation(tx *kv.Tx, name string, request []byte, now time.Time) (*Revocation, error) {
 	all := Read(tx)
-	l, err := all.verifyList(tx, name, request, now)
+	l, err := all.verifyList(tx, name, request, parseRequest, now)
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +136,7 @@ func VerifyRevocation(tx *kv.Tx, name string, request []byte, now time.Time) (*R
 // list only added, whatever its number, dates and extensions. The result has only Keys.
 func VerifyEarlierRevocation(tx *kv.Tx, name string, request []byte,
 	now time.Time) (*Revocation, error) {
-	l, err := Read(tx).verifyList(tx, name, request, now)
+	l, err := Read(tx).verifyList(tx, name, request, parseEarlierRequest, now)
 	if err != nil {
 		return nil, err
 	}
@@ -158,8 +158,8 @@ type signedList struct {
 }
 
 func (a *Authorities) verifyList(tx *kv.Tx, name string, request []byte,
-	now time.Time) (*signedList, error) {
-	l, sent, err := parseRequest(request)
+	parse func([]byte) (*list, []*x509.Certificate, error), now time.Time) (*signedList, error) {
+	l, sent, err := parse(request)
 	if err != nil {
 		return nil, err
 	}
