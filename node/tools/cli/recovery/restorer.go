@@ -54,7 +54,7 @@ func (r *Restorer) Restore(ctx context.Context, a *cmdutil.App, c *cobra.Command
 	if err := s.readBackup(ctx, staging); err != nil {
 		return err
 	}
-	if s.folder.SignedAt.After(askedAt) {
+	if hasGrownSince(askedAt, s.folder.SignedAt, time.Now()) {
 		return fmt.Errorf("%w: the backup has grown since, until %s", ErrNotNeeded,
 			s.folder.SignedAt.UTC().Format(time.RFC3339))
 	}
@@ -68,4 +68,10 @@ func (r *Restorer) Restore(ctx context.Context, a *cmdutil.App, c *cobra.Command
 	}
 	s.writeNext(s.Err)
 	return nil
+}
+
+// hasGrownSince reports whether a backup was signed after a request. The host of the last primary
+// chose that date, so one in the future shows nothing: it would block every request until then.
+func hasGrownSince(askedAt, signedAt, now time.Time) bool {
+	return signedAt.After(askedAt) && !signedAt.After(now)
 }
