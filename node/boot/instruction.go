@@ -85,7 +85,7 @@ func ReadInstruction(dir string) (i Instruction, err error) {
 		return i, err
 	}
 	if i, err = ParseInstruction(text); err != nil {
-		return i, fmt.Errorf("%s: %w", path, err)
+		return i, fmt.Errorf("%s: %w; put the line none into it if its task is done", path, err)
 	}
 	return i, nil
 }

@@ -36,7 +36,7 @@ func TestADamagedInstructionIsNotTakenForAMissingOne(t *testing.T) {
 	for _, text := range []string{"", "\nfound", "Found", "found\nnone", "recover\n", "recover\nx"} {
 		fixture.Write(t, path, []byte(text))
 		_, err := ReadInstruction(dir)
-		fixture.Equal(t, err != nil, true, text)
+		fixture.Fails(t, err, "put the line none into it")
 	}
 	elsewhere := filepath.Join(t.TempDir(), "file")
 	fixture.Write(t, elsewhere, []byte("found\n"))

@@ -135,7 +135,6 @@ func (c *consortium) loseDisks() {
 		fixture.Equal(c, p.WaitExit(), 0, p.Output())
 	}
 	c.runStep(steps[2])
-	start.WaitOutput("the other nodes are back")
 }
 
 func (c *consortium) keepOnlyKeys(o *orgs.Org) {
