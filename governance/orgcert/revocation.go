@@ -298,7 +298,8 @@ func explainSuperseded(by *tables.ListEdition) error {
 
 // readLatest returns the latest lists of a scope. A primary of 0.5.0 noted none, but it kept the
 // organisation's last request.
-func readLatest(tx *kv.Tx, name, scope string, signer *x509.Certificate) (tables.LatestLists, error) {
+func readLatest(tx *kv.Tx, name, scope string,
+	signer *x509.Certificate) (tables.LatestLists, error) {
 	latest, _, err := tables.ListEditions.Get(tx, scope)
 	notedAt, _ := tx.Map(tables.LatestListsTable).Version([]byte(scope))
 	revokedAt, _ := tx.Map(tables.RevocationsTable).Version([]byte(name))
