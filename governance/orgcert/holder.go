@@ -10,7 +10,7 @@ import (
 	"encoding/asn1"
 	"encoding/hex"
 	"fmt"
-	"net"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -111,7 +111,8 @@ func decodeAlternativeName(name asn1.RawValue) attribute {
 	case uri:
 		return attribute{"URI", string(name.Bytes)}
 	case ip:
-		return attribute{"IP", net.IP(name.Bytes).String()}
+		address, _ := netip.AddrFromSlice(name.Bytes)
+		return attribute{"IP", address.Unmap().String()}
 	}
 	return attribute{"other", hex.EncodeToString(name.FullBytes)}
 }
