@@ -2,10 +2,12 @@ package founding
 
 import (
 	"context"
+	"crypto/rand"
 	"strings"
 	"sync"
 	"testing"
 
+	"concordat/ledger/keys"
 	"concordat/node/attest/platform"
 	"concordat/node/attest/virtual"
 	"concordat/node/client"
@@ -20,7 +22,9 @@ type cardHolder struct {
 // organisations are made once, since recovery keys take long.
 var organisations = sync.OnceValues(func() (list []cardHolder, err error) {
 	for _, name := range []string{"alice", "bob", "eve"} {
-		id, _, err := generateKeys(name)
+		id, _, err := generateKeys(name, func() (*keys.EncryptionKey, error) {
+			return keys.GenerateEncryptionKey(rand.Reader)
+		})
 		if err != nil {
 			return nil, err
 		}
