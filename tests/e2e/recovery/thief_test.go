@@ -30,7 +30,7 @@ import (
 )
 
 // thief has every file of a service, and breaks RSA and curves. He knows no table: he tries each
-// key on each text in base64, so that he also finds a path that nobody has thought of.
+// key on each text in base64, so that he also finds a path that the specification lacks.
 type thief struct {
 	t       *testing.T
 	blobs   map[string]bool
