@@ -37,7 +37,6 @@ func TestThreeOrganisations(t *testing.T) {
 	c.runSection("## Install the chart")
 	c.awaitHealth()
 	c.dave = c.deployApp()
-	c.carol.run("concordat gov new trigger_snapshot --vote") // an open proposal breaks no release
 	c.runSection("## Check a release")
 	c.checkKeys()
 	c.dave.during(func() {
@@ -98,7 +97,10 @@ func (c *consortium) checkKeys() {
 func (c *consortium) configure() {
 	const isJSON = "kubectl -n ledger logs ledger-0 -c node --tail 1 | jq -e .msg"
 	c.bob.refuse(isJSON, "parse error")
+	// The section ends with helm test, which must pass although a proposal waits for Bob's vote.
+	c.startAt([]string{"carol"}, "concordat gov new trigger_snapshot --vote")()
 	c.runSection("## Change the configuration")
+	c.bob.run("concordat gov vote " + c.proposal)
 	c.bob.run(isJSON)
 }
 

@@ -176,8 +176,10 @@ func TestAFoundingReleaseGoesOn(t *testing.T) {
 func (s *site) publishPods() {
 	s.run(`helm upgrade ledger "$CHART" -n ledger --reuse-values --set external.publish=true`)
 	for i := range 3 {
-		s.run(inCluster + fmt.Sprint("kubectl -n ledger delete pod ledger-", i) + `
-			concordat node replace --wait --submit` + asAlice)
+		// For a moment, the Service may still lead to the pod that is gone. So this asks another.
+		s.run(inCluster + fmt.Sprintf(`kubectl -n ledger delete pod ledger-%d
+			concordat node replace --wait --submit --url https://ledger-%d.alice.example.com:8000`,
+			i, (i+1)%3) + asAlice)
 		s.awaitVoters()
 	}
 	s.run(inCluster + "concordat status --probe")
