@@ -10,8 +10,8 @@ import (
 	"concordat/tests/bench/plot"
 )
 
-// overviewFile is the README's plot, relative to the page. Three sections have its figures, so it is
-// drawn from the page, and not from a run.
+// overviewFile is the README's plot, relative to the page. Three sections have its figures, so it
+// is drawn from the page, and not from a run.
 const overviewFile = "plots/sites-and-loopback.svg"
 
 func writeOverview(pageFile string) error {

@@ -13,13 +13,9 @@ import (
 
 // maxPageWords bounds each page of the manual, with its commands and tables, to about a quarter of
 // an hour of reading. Where wanted text reaches it, give a task a page of its own. Do not squeeze
-// sentences to fit, and move no task into the specification. SECURITY.md needs the last 300: its
+// sentences to fit, and move no task into the specification. SECURITY.md needs the last 400: its
 // readers must find all limits on one page.
-<<<<<<< HEAD
-const maxPageWords = 4_300
-=======
 const maxPageWords = 4_400
->>>>>>> hybrid
 
 // manualPages returns the pages that people write for users.
 func manualPages(t *testing.T) map[string]string {

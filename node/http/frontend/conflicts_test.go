@@ -322,7 +322,7 @@ func TestManyClientsKeepNoGuessOut(t *testing.T) {
 	}
 }
 
-// Consensus learns of a queue from those who are in it, and from nobody else.
+// Consensus learns of a queue from those who are in it, and from no other request.
 func TestATurnReportsTheQueueBehindIt(t *testing.T) {
 	withContention(t, func(t *testing.T, w *contended) {
 		queued := func() int {

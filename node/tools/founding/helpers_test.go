@@ -2,12 +2,10 @@ package founding
 
 import (
 	"context"
-	"crypto/rand"
 	"strings"
 	"sync"
 	"testing"
 
-	"concordat/ledger/keys"
 	"concordat/node/attest/platform"
 	"concordat/node/attest/virtual"
 	"concordat/node/client"
@@ -22,13 +20,7 @@ type cardHolder struct {
 // organisations are made once, since recovery keys take long.
 var organisations = sync.OnceValues(func() (list []cardHolder, err error) {
 	for _, name := range []string{"alice", "bob", "eve"} {
-<<<<<<< HEAD
 		id, _, err := generateKeys(name, generateRSAKey)
-=======
-		id, _, err := generateKeys(name, func() (*keys.EncryptionKey, error) {
-			return keys.GenerateEncryptionKey(rand.Reader)
-		})
->>>>>>> hybrid
 		if err != nil {
 			return nil, err
 		}
