@@ -13,7 +13,7 @@ import (
 
 // maxPageWords bounds each page of the manual, with its commands and tables, to about a quarter of
 // an hour of reading. Where wanted text reaches it, give a task a page of its own. Do not squeeze
-// sentences to fit, and move no task into the specification. SECURITY.md needs the last 200: its
+// sentences to fit, and move no task into the specification. SECURITY.md needs the last 400: its
 // readers must find all limits on one page.
 const maxPageWords = 4_400
 

@@ -5,6 +5,7 @@ package recovery
 import (
 	"crypto/tls"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -195,7 +196,7 @@ func TestCommandsTakeAHybridKeyWithAPassphrase(t *testing.T) {
 	fixture.Contains(t, fixture.File(t, report), "Post-quantum secrecy", "from seqno 1 on")
 
 	backup := t.TempDir()
-	dead.CopyLedger(filepath.Join(backup, "ledger"))
+	fixture.Check(t, os.CopyFS(filepath.Join(backup, "ledger"), os.DirFS(dead.Files().Ledger)))
 	run(0, "", "recover", "rehearse", backup, "--service-cert", s.CertFile(), "--member", prefix)
 
 	n := s.Recover(dead.Files())
