@@ -172,7 +172,7 @@ func (s *site) awaitBackup(after time.Time) {
 		.startTime > "` + after.UTC().Format(time.RFC3339) + `" and .succeeded == 1)'`)
 }
 
-// loseAllVolumes waits for scheduled backups, of which Alice's is the newest. It then destroys the
+// loseAllVolumes waits for scheduled backups, and last for Alice's. It then destroys the
 // volumes of all nodes and followers.
 func (c *consortium) loseAllVolumes() {
 	c.awaitHealth()
