@@ -34,7 +34,9 @@ func newConsortium(t *testing.T, prefix string) *consortium {
 func TestThreeOrganisations(t *testing.T) {
 	c := newConsortium(t, "")
 	c.carol.usesTemplate = true
-	c.runSection("## Install the chart")
+	steps := blocks(t, "KUBERNETES.md", "## Install the chart")
+	c.runBlocks(steps[:len(steps)-1]...) // the last step needs the founder's terminal to have ended
+	c.runBlocks(steps[len(steps)-1])
 	c.awaitHealth()
 	c.dave = c.deployApp()
 	c.runSection("## Check a release")
