@@ -34,7 +34,9 @@ func newConsortium(t *testing.T, prefix string) *consortium {
 func TestThreeOrganisations(t *testing.T) {
 	c := newConsortium(t, "")
 	c.carol.usesTemplate = true
-	c.runSection("## Install the chart")
+	steps := blocks(t, "KUBERNETES.md", "## Install the chart")
+	c.runBlocks(steps[:len(steps)-1]...) // the last step needs the founder's terminal to have ended
+	c.runBlocks(steps[len(steps)-1])
 	c.awaitHealth()
 	c.dave = c.deployApp()
 	c.runSection("## Check a release")
@@ -172,7 +174,7 @@ func (s *site) awaitBackup(after time.Time) {
 		.startTime > "` + after.UTC().Format(time.RFC3339) + `" and .succeeded == 1)'`)
 }
 
-// loseAllVolumes waits for scheduled backups, with Alice's as the newest. It then destroys the
+// loseAllVolumes waits for scheduled backups, and last for Alice's. It then destroys the
 // volumes of all nodes and followers.
 func (c *consortium) loseAllVolumes() {
 	c.awaitHealth()
