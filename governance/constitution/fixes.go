@@ -23,7 +23,7 @@ var fixes = []Fix{
 	{"actions.js", "token issuers need HTTPS", []string{"checkIssuer(args.issuer"}},
 	{"actions.js", "CA bundles have only roots", []string{"isValidX509RootCACert"}},
 	{"actions.js", "members' encryption keys are checked", []string{"checkEncryptionKey(args."}},
-	{"actions.js", "members' encryption keys may be hybrid", []string{"HYBRID_KEY"}},
+	{"actions.js", "members' encryption keys may be hybrid", []string{"HYBRID_KEY", "or a hybrid one"}},
 	{"actions.js", "large integers in rows stay exact", []string{"bufToStr(row), exact)"}},
 	{"actions.js", "forwarding_required is optional", []string{"op.forwarding_required !== undefined"}},
 	{"actions.js", "applications get the query as it was sent", []string{`"raw_query"`}},
