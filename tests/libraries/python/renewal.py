@@ -18,7 +18,7 @@ def work(bank: concordat.Client) -> None:
     try:
         while True:
             os.write(1, bank.submit("POST", "/app/call").body + b"\n")
-    except Exception as error:
+    except Exception as error:  # noqa: BLE001 - any failure of a thread must end the caller
         os.write(2, f"{error}\n".encode())
         os._exit(1)
 
