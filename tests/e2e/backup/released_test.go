@@ -49,7 +49,7 @@ func TestRecoverStartRunsTheFifthReleasesNode(t *testing.T) {
 	alice := orgs.New(t, "alice")[0]
 	fifth := fixture.Must(revision.Build(fixture.Root(t), revision.Fifth, "./node/cmd/concordat"))(t)
 	alice.Program = fifth
-	orgs.Found(t, orgs.By(alice))
+	orgs.Found(t, orgs.By(alice), orgs.WithUp())
 	alice.Run("concordat backup run ../backup").Exits(0)
 	orgs.CutPower([]*orgs.Org{alice})
 
