@@ -13,6 +13,13 @@ import (
 // depend on the machine. A test checks that the page names each limit that its figures miss, so a
 // limit can be changed without a new run.
 var limits = map[string][]page.Limit{
+	"story": {
+		{Row: storyLoopbackRow, Column: "ratio", Least: 0.3},
+		{Row: storySitesRow, Column: "ratio", Least: 0.8},
+		{Row: storyCostRow, Column: "bytes of ledger", Most: 4900},
+		{Row: storyReleaseRow, Column: "ratio", Least: 1.15},
+		{Row: storyHotKeyRow, Column: "ratio", Most: 1.65},
+	},
 	"commit": {
 		{Row: "committed writes ÷ etcd's puts", Column: "ratio", Least: 1.5},
 		{Row: "write with key and receipt", Column: "ratio", Most: 1.8},
