@@ -19,8 +19,8 @@ import (
 
 // language says how to run a source text beside an installed library, whose folder is $LIB.
 type language struct {
-	fence, file, frame, command string
-	generator                   string // in the developer's page
+	fence, file, command string
+	generator            string // in the developer's page
 }
 
 func (l language) findExample(page manual.Page) string {
@@ -29,16 +29,15 @@ func (l language) findExample(page manual.Page) string {
 
 // languageOf has the language of one program of each library.
 var languageOf = map[string]language{
-	"python": {"python", "main.py", "%s", "$LIB/venv/bin/python -I -X utf8 $LIB/example/main.py", "python"},
-	"node":   {"ts", "main.mjs", "%s", "node $LIB/example/main.mjs", "typescript"},
-	"go":     {"go", "main.go", goFrame, "go build -C $LIB/example -ldflags=-s && $LIB/example/example", ""},
+	"python": {"python", "main.py", "$LIB/venv/bin/python -I -X utf8 $LIB/example/main.py", "python"},
+	"node":   {"ts", "main.mjs", "node $LIB/example/main.mjs", "typescript"},
+	"go":     {"go", "main.go", "go build -C $LIB/example -ldflags=-s && $LIB/example/example", ""},
 }
 
-const goFrame = `package main
-import ("context"; "fmt"; "os"; "concordat/node/client")
-func must[T any](v T, err error) T { if err != nil { panic(err) }; return v }
-var ctx = context.Background()
-func main() { %s }`
+// boilerplate matches the parts of an example that are not its call: imports and empty lines, and
+// in Go all but the body of writeNote.
+var boilerplate = regexp.MustCompile(
+	`(?m)\Apackage (?s:.*)^func writeNote.*\n|^}\n\nfunc must(?s:.*)|^(import .*)?\n`)
 
 // devShell is a shell in the folder with the keys of a running sandbox.
 type devShell struct {
@@ -61,7 +60,7 @@ func startDev(t *testing.T, makeApp, args string) devShell {
 func (s devShell) runSource(t *testing.T, p *program, source string) string {
 	l := languageOf[p.name]
 	s.Exec("LIB=" + p.dir + "; mkdir -p $LIB/example")
-	fixture.Write(t, filepath.Join(p.dir, "example", l.file), fmt.Sprintf(l.frame, source))
+	fixture.Write(t, filepath.Join(p.dir, "example", l.file), source)
 	return s.Exec(l.command)
 }
 
@@ -80,11 +79,29 @@ func runManual(t *testing.T, programs []*program) {
 				continue
 			}
 			source := l.findExample(page)
-			code := regexp.MustCompile(`(?m)^(import .*)?\n`).ReplaceAllString(source, "")
+			code := boilerplate.ReplaceAllString(source, "")
 			fixture.Equal(t, strings.Count(code, "\n") <= 5, true, "five lines", code)
 			fixture.Contains(t, s.runSource(t, p, source), "204 2.")
 		}
 	}
+	s.Exec("stop dev")
+}
+
+// The repository that CLIENTS.md names is a clone on this machine.
+func TestGoClientFromAnEmptyModule(t *testing.T) {
+	s := startDev(t, "concordat app new notes; cd notes", ".")
+	s.Exec(fmt.Sprintf(`cd ../../..
+git clone --quiet --bare %q served.git
+git -C served.git branch --force main HEAD
+export GOPRIVATE=git.example GIT_SSH_COMMAND=false GIT_CONFIG_COUNT=1
+export GIT_CONFIG_KEY_0=url.file://$PWD/served.insteadOf
+export GIT_CONFIG_VALUE_0=https://git.example/acme/concordat`, fixture.Root(t)))
+	revision := strings.TrimSpace(s.Exec("git -C served.git rev-parse main"))
+	page := manual.Read(t, "CLIENTS.md").Section(t, "## Go").
+		Replace("https://127.0.0.1:8000", s.url, "REVISION", revision)
+	source := languageOf["go"].findExample(page)
+	page = page.Replace("```go\n"+source+"```", "<!-- test: cat > main.go <<'GO'\n"+source+"GO\n-->")
+	fixture.Contains(t, s.Run(page), "204 2.")
 	s.Exec("stop dev")
 }
 
