@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -138,7 +139,11 @@ func (b *imageBuild) readInputs() (*image.Inputs, error) {
 			return nil, fmt.Errorf("--like: %w", err)
 		}
 	}
-	if in.Program, err = b.readProgram(); err != nil {
+	in.Program, err = b.readProgram()
+	switch {
+	case b.program == "" && errors.Is(err, fs.ErrNotExist):
+		return nil, fmt.Errorf("the node's program is missing: %w: `make machine-image` builds it there, or name your own build of concordat-node with --program", err)
+	case err != nil:
 		return nil, fmt.Errorf("--program: %w", err)
 	}
 	return in, nil
