@@ -268,3 +268,24 @@ func TestOnlyAuditedAndSignedEntriesCount(t *testing.T) {
 		fixture.Fails(t, walk("ledger", exchanged), errLedgerChanged, exchanged)
 	}
 }
+
+// Each command with --at-least takes a follower's folder, its root and a backup, as well as an id.
+func TestAtLeastTakesTheSameValuesEverywhere(t *testing.T) {
+	run := enterStoredService(t)
+	run("follow ledger --into ../copy --once --allow virtual" + withCert).Exits(exitOK)
+	run("backup run ../older --ledger short" + withCert).Exits(exitOK)
+	for _, known := range []string{"2.40", "../copy", "../copy/memory/root.json", "."} {
+		flags := " --at-least " + known + withCert
+		run("ledger verify ledger" + flags).Exits(exitOK)
+		run("ledger verify short" + flags).Exits(exitRefused).Prints("known to be committed")
+		run("backup verify ." + flags).Exits(exitOK)
+		run("backup verify ../older" + flags).Exits(exitRefused).
+			PrintsStderr("known to be committed")
+		run("recover plan ledger" + flags).Exits(exitOK)
+		run("recover plan short" + flags).Exits(exitRefused)
+	}
+	for _, command := range []string{"ledger verify ledger", "backup verify .", "recover plan ."} {
+		run(command + " --at-least nothing" + withCert).Exits(exitUsage).
+			PrintsStderr(`--at-least "nothing"`)
+	}
+}

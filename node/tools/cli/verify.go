@@ -71,7 +71,7 @@ func (a *app) ledgerVerifyCmd() *cobra.Command {
 	c.Flags().StringArrayVar(&f.receipts, "receipt", nil,
 		"receipt whose transaction must be in the ledger, which shows a fork or a cut; may be repeated")
 	c.Flags().StringVar(&f.atLeast, "at-least", "",
-		"transaction id up to which the ledger must be signed, which shows a cut")
+		"what is known to be committed: "+cmdutil.AtLeastValues+". The ledger must be signed up to its newest transaction, which shows a cut")
 	c.Flags().BoolVar(&f.partial, "partial", false,
 		"older chunks are archived elsewhere: start at the first file there is")
 	c.Flags().BoolVar(&f.committed, "committed-only", false,
@@ -101,10 +101,8 @@ func (f *verifyFlags) auditOptions(keys credential.Reader) (o audit.Options, err
 			return o, fmt.Errorf("the service's certificate: %w", cmdutil.UsageIfMalformed(err))
 		}
 	}
-	if f.atLeast != "" {
-		if o.AtLeast, err = ledger.ParseTxID(f.atLeast); err != nil {
-			return o, usage("--at-least %q: %w", f.atLeast, err)
-		}
+	if o.AtLeast, err = cmdutil.ReadAtLeastID(f.atLeast); err != nil {
+		return o, err
 	}
 	for _, name := range f.recoveryKeys {
 		key, err := keys.ReadKey(name)

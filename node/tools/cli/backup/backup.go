@@ -261,7 +261,7 @@ type verifyFlags struct {
 func (f *verifyFlags) addFlags(c *cobra.Command, env func(string) string) {
 	f.target.addFlags(c, env, &f.cert)
 	c.Flags().StringVar(&f.atLeast, "at-least", "",
-		"id of a transaction known to be committed, which the backup must hold")
+		"what is known to be committed: "+cmdutil.AtLeastValues+". The backup must hold its newest transaction")
 	cmdutil.UseProfile(c)
 }
 
@@ -346,12 +346,9 @@ func (a app) restoreCmd() *cobra.Command {
 
 func (a app) runVerification(ctx context.Context, f *verifyFlags, target string,
 	verify func(context.Context, *backup.Check) (*verifyReport, error)) error {
-	var atLeast ledger.TxID
-	if f.atLeast != "" {
-		var err error
-		if atLeast, err = ledger.ParseTxID(f.atLeast); err != nil {
-			return cmdutil.Usagef("--at-least %q: %w", f.atLeast, err)
-		}
+	atLeast, err := cmdutil.ReadAtLeastID(f.atLeast)
+	if err != nil {
+		return err
 	}
 	from, err := f.target.openStore(a.App, target, false)
 	if err != nil {

@@ -18,9 +18,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/keys"
 	"concordat/node/client/credential"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/follow"
 	"concordat/node/tools/recoveryplan"
 )
 
@@ -76,7 +74,7 @@ func (f *planFlags) addFlags(c *cobra.Command) {
 	c.Flags().StringVar(&f.serviceCert, "service-cert", "",
 		"certificate of the service that is to be recovered")
 	c.Flags().StringArrayVar(&f.atLeast, "at-least", nil,
-		"what is known to be committed: a transaction's id, a follower's folder or root file, a shared folder of roots, or the folder of another backup; may be repeated")
+		"what is known to be committed: "+cmdutil.AtLeastValues+"; may be repeated")
 	c.Flags().BoolVar(&f.nodeSignatures, "accept-node-signatures", false,
 		"take a copy that only a node signed last, as CCF wrote it before version 6")
 	c.Flags().StringArrayVar(&f.archives, "archive", nil,
@@ -121,28 +119,12 @@ func (f *planFlags) loadOptions() (o recoveryplan.Options, err error) {
 
 // addKnownCommit adds a value of --at-least. Of several ids the highest counts.
 func addKnownCommit(o *recoveryplan.Options, known string) error {
-	if id, err := ledger.ParseTxID(known); err == nil || known == "" {
-		if id.Seqno > o.AtLeast.Seqno {
-			o.AtLeast = id
-		}
-		return nil
-	}
-	if _, err := os.Stat(known); err != nil {
-		return cmdutil.Usagef("--at-least %q: %w, or the place of roots", known, ledger.ErrTxID)
-	}
-	if backup.IsBackupDir(known) {
-		id, err := backup.ClaimedEnd(context.Background(), backup.Dir(known))
-		if err != nil {
-			return fmt.Errorf("--at-least %s: %w", known, err)
-		}
-		return addKnownCommit(o, id.String())
-	}
-	roots, err := follow.ReadRoots(known)
-	if err != nil {
-		return fmt.Errorf("--at-least: %w", err)
+	id, roots, err := cmdutil.ReadAtLeast(known)
+	if id.Seqno > o.AtLeast.Seqno {
+		o.AtLeast = id
 	}
 	o.Roots = append(o.Roots, roots...)
-	return nil
+	return err
 }
 
 // errUnsafePlan follows a plan that must not be carried out as it is.
