@@ -179,7 +179,7 @@ func (x *entryCheck) seatViolation(s *nodeSwap) string {
 }
 
 // codeViolation: the new node runs what another trusted node runs, or what an upgrade names.
-// `ledger show --nodes` verifies the evidence of both.
+// `ledger show --node-evidence` verifies the evidence of both.
 func (x *entryCheck) codeViolation(s *nodeSwap) string {
 	found := x.isUpgradeCode(&s.in)
 	tables.Nodes.EachReadable(x.tx, func(id string, n tables.NodeInfo) {

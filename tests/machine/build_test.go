@@ -143,7 +143,7 @@ func TestOtherProgramsReadTheDisks(t *testing.T) {
 	line := program.Section(".cmdline")
 	fixture.Equal(t, string(fixture.Must(line.Data())(t)[:line.VirtualSize]), m.CommandLine)
 
-	buildImage(t, "--for", "tdx", "--memory", "16GB", "--out", dir).Exits(0).
+	buildImage(t, "--for", "tdx", "--ram", "16GB", "--out", dir).Exits(0).
 		Prints("mrtd", "rtmr0", "proposal.json", "one processor and 16384MB")
 	buildRun(t, dir, *concordatFlag, "image", "run", ".", "data.img", "--dry-run").Prints("-m 16384")
 	buildRun(t, dir, "tar", "-xzvf", image.GoogleFile).Exits(0).PrintsOnly("disk.raw\n")

@@ -130,7 +130,7 @@ func TestCloudCommandsInJSON(t *testing.T) {
 			built, _ := vmImage(t, target)
 			root, calls := cloudShell(t, built, `concordat init member alice
 concordat init service alice.card --address 192.0.2.7:443 --peer-address 192.0.2.7:7001 --bind 0.0.0.0
-TAR_OPTIONS=--unknown concordat image disk --for `+cloud+` --size 64MB --address 172.16.9.70/26 \
+TAR_OPTIONS=--unknown concordat image disk --for `+cloud+` --size 64MB --ip 172.16.9.70/26 \
   --output json -- '-it'\''s $(a) [*]' 2>../warnings | jq -r '.steps[].commands[]' >create.sh
 export NAME=abc ZONE=a-b IMAGE=$BUILT
 if SOURCES= sh -e create.sh || [ -e ../calls ]; then exit 1; fi

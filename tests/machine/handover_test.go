@@ -39,7 +39,7 @@ concordat init service ../*/*.card --address $alice --peer-address $peer --bind 
 no_elections
 concordat image disk data.img --size 1GB --ntp 10.0.2.2:%d`,
 		m.Inputs["program"], timeServer.Port).exits(t, 0)
-	founder := shell(`exec concordat image run %q alice/data.img --emulate --memory 1536MB \
+	founder := shell(`exec concordat image run %q alice/data.img --emulate --ram 1536MB \
   --publish $alice,$peer -- -rtc base=2001-01-01`, dir)
 	founder.prints(t, "node started", 1)
 	fixture.Contains(t, founder.String(), "ACPI's interpreter is off; processors: 1")

@@ -31,7 +31,7 @@ var (
 const vmTimeout = 12 * time.Minute
 
 // vmFlags are those of `concordat image run` in all tests.
-const vmFlags = "--emulate --isolated --memory 1536MB"
+const vmFlags = "--emulate --isolated --ram 1536MB"
 
 // vmImage returns the folder of an image, and lets the test run beside others.
 func vmImage(t *testing.T, target image.Target) (string, *image.Manifest) {

@@ -84,7 +84,7 @@ func (s *service) measureWrites(ctx context.Context) error {
 		PerSecond float64 `json:"per_second"`
 	}
 	err = s.query(ctx, &result, words("bench /app/notes/{n} --duration 2s --connections 8"+put+
-		" --user-cert dave_cert.pem --user-key dave_privk.pem --output json")...)
+		" --cert dave_cert.pem --key dave_privk.pem --output json")...)
 	if err != nil {
 		return err
 	}

@@ -53,7 +53,7 @@ func benchCommand(base *cmdutil.App) *cobra.Command {
 			"the moment at which it was due. Without --rate, every connection sends its next request when it has the answer, which\n" +
 			"shows the most that the service can do.\n\n" +
 			"Writes are real: they stay on the ledger for good. Use a service made for it, like that of `concordat dev`.",
-		Example: "  concordat bench /app/log/private --user-cert user0_cert.pem --user-key user0_privk.pem --data '{\"id\":{n},\"msg\":\"hello\"}'\n" +
+		Example: "  concordat bench /app/log/private --cert user0_cert.pem --key user0_privk.pem --data '{\"id\":{n},\"msg\":\"hello\"}'\n" +
 			"  concordat bench /app/commit --rate 500 --duration 30s --output json",
 		Args: cmdutil.ExactArgs(1, "the path to ask for"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -61,15 +61,15 @@ func benchCommand(base *cmdutil.App) *cobra.Command {
 		},
 	}
 	f.service.AddFlags(c, base.Env)
-	c.Flags().StringVar(&f.cert, "user-cert", "", "certificate of the user who sends the requests")
-	c.Flags().StringVar(&f.key, "user-key", "", "private key of that certificate")
+	c.Flags().StringVar(&f.cert, "cert", "", "certificate of the user who sends the requests")
+	c.Flags().StringVar(&f.key, "key", "", "private key of that certificate")
 	c.Flags().StringVar(&f.signer, "signer", "",
-		"instead of --user-key: program that signs with a key in a vault, once for each connection")
+		"instead of --key: program that signs with a key in a vault, once for each connection")
 	c.Flags().StringVar(&f.method, "method", "",
 		"method of the requests; the default is POST with --data, and GET without")
 	c.Flags().StringVar(&f.data, "data", "", "body of the requests, or @FILE")
 	c.Flags().StringVar(&f.contentType, "content-type", "application/json", "content type of --data")
-	c.Flags().StringVar(&f.wait, "wait", "",
+	c.Flags().StringVar(&f.wait, "wait-for", "",
 		"what answers wait for: committed, or committed+receipt")
 	c.Flags().IntVar(&f.connections, "connections", 16, "how many connections to open")
 	c.Flags().IntVar(&f.pipeline, "pipeline", 1,
@@ -103,11 +103,11 @@ func (f *benchFlags) validate() error {
 	case f.keys < 1:
 		return cmdutil.Usagef("--keys %d: want more than 0", f.keys)
 	case f.signer != "" && (f.cert == "" || f.key != ""):
-		return cmdutil.Usagef("--signer needs --user-cert, and no --user-key")
+		return cmdutil.Usagef("--signer needs --cert, and no --key")
 	case f.signer == "" && (f.cert == "") != (f.key == ""):
-		return cmdutil.Usagef("--user-cert and --user-key are needed together")
+		return cmdutil.Usagef("--cert and --key are needed together")
 	case f.wait != "" && f.wait != "committed" && f.wait != "committed+receipt":
-		return cmdutil.Usagef("--wait %q: want committed or committed+receipt", f.wait)
+		return cmdutil.Usagef("--wait-for %q: want committed or committed+receipt", f.wait)
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ func TestBenchSendsAndCounts(t *testing.T) {
 		}
 	})
 	var r benchReport
-	benchCall(t, s, "/app/log/{n}", "--data", `{"id":{n}}`, "--wait", "committed", "--keys", "5",
+	benchCall(t, s, "/app/log/{n}", "--data", `{"id":{n}}`, "--wait-for", "committed", "--keys", "5",
 		"--pipeline", "4").Exits(exitOK).Decode(&r)
 	if r.Answers == 0 || r.Refused == 0 || r.PerSecond <= 0 || r.Longest < r.P50 {
 		t.Errorf("the report is %+v", r)
@@ -50,7 +50,7 @@ func TestBenchReportsErrors(t *testing.T) {
 	s := pki.Flags(t, http.NotFound)
 	benchCall(t, s, "/app/nosuch").Fails().PrintsStderr("404")
 	for _, args := range [][]string{
-		{"nosuch"}, {"/a", "--rate", "5", "--pipeline", "2"}, {"/a", "--user-cert", "x"}, {"/a", "--wait", "forever"}, {"/a", "--keys", "0"}, {"/a b"},
+		{"nosuch"}, {"/a", "--rate", "5", "--pipeline", "2"}, {"/a", "--cert", "x"}, {"/a", "--wait-for", "forever"}, {"/a", "--keys", "0"}, {"/a b"},
 	} {
 		benchCall(t, s, args...).Exits(exitUsage)
 	}

@@ -48,11 +48,11 @@ func (a *app) callCmd() *cobra.Command {
 			"--as NAME signs in with NAME_cert.pem and NAME_privk.pem beside the service's certificate. {NAME} in PATH and\n" +
 			"--data stands for the id of NAME's certificate there. Without --service-cert the certificate is service_cert.pem\n" +
 			"here, or that of the service which `concordat dev` runs here.\n\n" +
-			"With --committed or --receipt, a write gets an idempotency key, and is retried where that cannot write twice. If its\n" +
+			"With --committed or --save-receipt, a write gets an idempotency key, and is retried where that cannot write twice. If its\n" +
 			"outcome stays unknown, the command prints that key. Exit code 3 always means that the same command is safe to repeat.",
 		Example: "  concordat call /app/commit\n" +
 			"  concordat call '/app/accounts/{user0}/main' --as member0 --method PUT\n" +
-			"  concordat call /app/log/private --as user0 --data '{\"id\":1,\"msg\":\"hello\"}' --receipt receipt.json",
+			"  concordat call /app/log/private --as user0 --data '{\"id\":1,\"msg\":\"hello\"}' --save-receipt receipt.json",
 		Args: exactArgs(1, "a path, e.g. /app/commit"),
 		RunE: func(c *cobra.Command, args []string) error {
 			f.findSandboxCert(c.Flags().Changed("service-cert"))
@@ -77,7 +77,7 @@ func (a *app) callCmd() *cobra.Command {
 		"print status and headers before the body")
 	c.Flags().BoolVar(&f.committed, "committed", false,
 		"wait until the transaction is committed")
-	c.Flags().StringVar(&f.receipt, "receipt", "",
+	c.Flags().StringVar(&f.receipt, "save-receipt", "",
 		"write the receipt of the transaction to this file; for a provable endpoint, the proof of its answer")
 	return cmdutil.AllowIDOutput(c)
 }

@@ -19,8 +19,8 @@ import (
 	"concordat/node/tools/commitwait"
 )
 
-// sendForProof is send. With --receipt it asks again for a read or a refusal that the endpoint can
-// prove. The first request had no effect then, and other endpoints never see a second one.
+// sendForProof is send. With --save-receipt it asks again for a read or a refusal that the endpoint
+// can prove. The first request had no effect then, and other endpoints never see a second one.
 func (f *callFlags) sendForProof(ctx context.Context, c *client.Client, path string,
 	header http.Header, body []byte) (*client.Answer, error) {
 	response, err := f.send(ctx, c, path, header, body)
@@ -39,8 +39,8 @@ func isOfProvableEndpoint(response *client.Answer) bool {
 		response.Header.Get(answer.UnprovenHeader) != ""
 }
 
-// saveEvidence writes the file of --receipt: the proof of an answer, or else the receipt of a
-// success. Only its owner may read a proof, which has both bodies.
+// saveEvidence writes the file of --save-receipt: the proof of an answer, or else the receipt of
+// a success. Only its owner may read a proof, which has both bodies.
 func (f *callFlags) saveEvidence(ctx context.Context, stderr io.Writer, c *client.Client,
 	request []byte, r *client.Result, failure error) (err error) {
 	isProof := isOfProvableEndpoint(&r.Answer)

@@ -200,6 +200,7 @@ func (a *app) rootCmd() *cobra.Command {
 	root.AddCommand(founding.JoinCommand(a.App), up.Command(a.App), imageCommand(a.App))
 	root.AddCommand(disclosure.Command(a.App), kubernetes.Command(a.App))
 	groupCommands(root)
+	acceptEarlierNames(root)
 	return root
 }
 

@@ -18,7 +18,7 @@ var safeguardFlags = []string{
 func refuseEmptySafeguards(c *cobra.Command) error {
 	for _, name := range safeguardFlags {
 		if c.Flags().Changed(name) && isEmptyValue(c.Flag(name).Value) {
-			return usage("--%s is empty: give it a value, or leave the flag out", name)
+			return usage("--%s is empty: give it a value, or leave the flag out", c.Flag(name).Name)
 		}
 	}
 	return nil

@@ -107,7 +107,7 @@ func (a enclaveApp) stopCmd() *cobra.Command {
 			return stopByPIDFile(ctx, args[0])
 		},
 	}
-	c.Flags().DurationVar(&timeout, "wait", 25*time.Second, "how long to wait for the node")
+	c.Flags().DurationVar(&timeout, "timeout", 25*time.Second, "how long to wait for the node")
 	return c
 }
 

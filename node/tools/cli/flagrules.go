@@ -17,15 +17,15 @@ type flagRule struct {
 }
 
 var showRules = []flagRule{
-	{flag: "nodes", excludes: []string{
+	{flag: "node-evidence", excludes: []string{
 		"governance", "from", "to", "transaction", "member", "table", "values", "recovery-key",
 	}},
 	{flag: "governance", excludes: []string{"values", "recovery-key"}},
 	{flag: "transaction", excludes: []string{"from", "to"}},
 	{flag: "replay", needs: "governance"},
 	{flag: "receipt", needs: "service-cert"},
-	{flag: "at", needs: "nodes"},
-	{flag: "allow", needs: "nodes", warnOnly: true},
+	{flag: "at", needs: "node-evidence"},
+	{flag: "allow", needs: "node-evidence", warnOnly: true},
 	{flag: "allow-unproven", needs: "replay", warnOnly: true},
 	{flag: "accept-node-signatures", needs: "service-cert", warnOnly: true},
 }

@@ -38,7 +38,7 @@ func imageBuildCommand(base *cmdutil.App) *cobra.Command {
 			"`make machine-image` fetches the inputs, builds the node with a fixed compiler, and runs this command.\n" +
 			"Exit code 4 means that the image differs from the one in --against.",
 		Example: "  concordat image build --for snp\n" +
-			"  concordat image build --for tdx --memory 16GB --against proposal.json",
+			"  concordat image build --for tdx --ram 16GB --against proposal.json",
 		Args: exactArgs(0, "no arguments"),
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := b.validateFlags(c); err != nil {
@@ -56,7 +56,7 @@ func imageBuildCommand(base *cmdutil.App) *cobra.Command {
 	f.StringVar(&b.program, "program", "",
 		"the node, built without tools (default: concordat-node beside the folder of --inputs)")
 	f.StringVar(&b.revision, "revision", "", "revision of the node's sources, for the manifest")
-	f.StringVar(&b.memory, "memory", "", "tdx: of the machine, which its measurement covers (default 4GB)")
+	f.StringVar(&b.memory, "ram", "", "tdx: memory of the machine, which its measurement covers (default 4GB)")
 	f.StringVar(&b.like, "like", "",
 		"tdx: quote of a machine of the same kind and size, or its answer to GET /node/quotes/self; you then trust its host's firmware")
 	f.StringVar(&b.against, "against", "", "another member's proposal or manifest, to compare with")
@@ -71,7 +71,7 @@ func (b *imageBuild) validateFlags(c *cobra.Command) error {
 	case b.like != "" && target != image.TDX:
 		return usage("--like is only for tdx")
 	case b.memory != "" && target != image.TDX:
-		return usage("--memory is only for tdx: no other measurement covers it")
+		return usage("--ram is only for tdx: no other measurement covers it")
 	case c.Flags().Changed("against") && b.against == "":
 		return usage("--against is empty: name a proposal or a manifest")
 	case b.program == "" && c.Root().Name() != defaultProgramName:
@@ -124,7 +124,7 @@ func (b *imageBuild) run() error {
 }
 
 func (b *imageBuild) readInputs() (*image.Inputs, error) {
-	memoryMiB, err := parseMemoryFlag(b.memory)
+	memoryMiB, err := parseRAMFlag(b.memory)
 	if err != nil {
 		return nil, err
 	}

@@ -15,8 +15,8 @@ func TestImageBuildRefusesWrongFlags(t *testing.T) {
 		"":                       "want snp, tdx or azure",
 		"--for sgx":              `--for "sgx"`,
 		"--for snp --like quote": "only for tdx",
-		"--for snp --memory 4GB": "only for tdx",
-		"--for tdx --memory 1MB": "at least 512MB",
+		"--for snp --ram 4GB":    "only for tdx",
+		"--for tdx --ram 1MB":    "at least 512MB",
 		"--for snp --against=":   "--against is empty",
 	} {
 		runCLI(t, strings.Fields("image build "+args)...).Exits(exitUsage).PrintsStderr(want)

@@ -66,7 +66,7 @@ func imageCheckCommand(base *cmdutil.App) *cobra.Command {
 	flags.BoolVar(&o.Isolated, "isolated", false, "as for image run; no second machine can join then")
 	flags.StringVar(&o.Firmware, "firmware", "", "as for image run; on TDX the boots that must fail are not checked then")
 	flags.Int("cpus", 1, "as for image run")
-	flags.String("memory", "", "as for image run; two machines run at once")
+	flags.String("ram", "", "as for image run; two machines run at once")
 	flags.Bool("emulate", false, "as for image run")
 	flags.String("ntp", "", "as for image disk")
 	return c
@@ -86,7 +86,7 @@ func givenFlags(c *cobra.Command, names ...string) (args []string) {
 func (k *imageCheck) complete(c *cobra.Command, args []string) (err error) {
 	o := &k.options
 	o.Image, o.QEMUArgs, o.Env = args[0], args[1:], os.Environ()
-	o.RunFlags, o.DiskFlags = givenFlags(c, "cpus", "memory", "emulate"), givenFlags(c, "ntp")
+	o.RunFlags, o.DiskFlags = givenFlags(c, "cpus", "ram", "emulate"), givenFlags(c, "ntp")
 	if err := k.validate(c); err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func (k *imageCheck) validate(c *cobra.Command) error {
 	if err != nil || u.Host == "" || strings.TrimSuffix(o.URL, "/") != "https://"+u.Host {
 		return errors.New("--url: want https://HOST:PORT")
 	}
-	local := givenFlags(c, "port", "publish", "isolated", "firmware", "cpus", "memory", "emulate", "ntp")
+	local := givenFlags(c, "port", "publish", "isolated", "firmware", "cpus", "ram", "emulate", "ntp")
 	local = append(local, o.QEMUArgs...)
 	if len(local) > 0 {
 		return fmt.Errorf("--url starts no machine: leave out %.60q", local[0])

@@ -6,6 +6,7 @@ import (
 	"io"
 	"math"
 	"net/netip"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -29,13 +30,13 @@ func imageDiskCommand(base *cmdutil.App) *cobra.Command {
 		Use:   "disk FILE",
 		Short: "Write a machine's data disk from the folder node/",
 		Long: "Run it in the folder in which `concordat init service` or `join` wrote node/. The disk gets that folder and the machine's\n" +
-			"address, and no key of your member. Without --address the network is that of `concordat image run`. It needs mkfs.ext4,\n" +
+			"address, and no key of your member. Without --ip the network is that of `concordat image run`. It needs mkfs.ext4,\n" +
 			"and no root. The node's files stay on the disk: debugfs reads them when the machine is off.\n" +
 			"With --for the file has that cloud's format, and the output is a script that uploads it and creates the VM. The address\n" +
 			"is then 10.0.0.4/24 by default, with the cloud's gateway and name server. Google's format needs GNU tar.",
 		Example: "  concordat image disk data.img --size 100GB --ntp time.example.com\n" +
 			"  concordat image disk data.vhd --for azure --ntp time.example.com > create.sh\n" +
-			"  concordat image disk data.img --address 10.0.0.4/24 --gateway 10.0.0.1 --dns 10.0.0.2",
+			"  concordat image disk data.img --ip 10.0.0.4/24 --gateway 10.0.0.1 --dns 10.0.0.2",
 		Args: cmdutil.ExactArgs(1, "the file for the new disk"),
 		RunE: func(c *cobra.Command, args []string) error {
 			for _, name := range []string{"for", "ntp"} {
@@ -61,7 +62,7 @@ func imageDiskCommand(base *cmdutil.App) *cobra.Command {
 	}
 	flags := c.Flags()
 	flags.StringVar(&f.size, "size", "10GB", "of the disk; the file grows as it is used")
-	flags.StringVar(&f.address, "address", "", "IPv4 address of the machine, with the length of its network")
+	flags.StringVar(&f.address, "ip", "", "IPv4 address of the machine, with the length of its network")
 	flags.StringVar(&f.gateway, "gateway", "", "IPv4 address of its router")
 	flags.StringSliceVar(&f.dns, "dns", nil, "IPv4 addresses of name servers, separated by commas")
 	flags.Uint32Var(&f.mtu, "mtu", machine.DefaultMTU, "largest packet, in bytes")
@@ -81,20 +82,29 @@ func (f *imageDiskFlags) parse() (*vm.Disk, error) {
 	}
 	network, err := f.parseNetwork()
 	if err != nil {
-		return nil, fmt.Errorf("--%w", err)
+		return nil, nameDiskFlag(err)
 	}
 	disk := &vm.Disk{
 		Folder: ".", Settings: machine.Settings{Network: network, NTP: f.ntp}, Size: int64(size.Bytes),
 	}
 	if cloud != nil {
 		if err := disk.FitTo(cloud); err != nil {
-			return nil, fmt.Errorf("--%w", err)
+			return nil, nameDiskFlag(err)
 		}
 	}
 	if err := disk.Settings.Validate(); err != nil {
-		return nil, fmt.Errorf("--%w", err)
+		return nil, nameDiskFlag(err)
 	}
 	return disk, nil
+}
+
+// nameDiskFlag turns an error that begins with the name of a machine's setting into one about the
+// flag for that setting.
+func nameDiskFlag(err error) error {
+	if rest, ok := strings.CutPrefix(err.Error(), "address"); ok {
+		return fmt.Errorf("--ip%s", rest)
+	}
+	return fmt.Errorf("--%w", err)
 }
 
 func (f *imageDiskFlags) parseNetwork() (n machine.Network, err error) {

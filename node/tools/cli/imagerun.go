@@ -51,7 +51,7 @@ func imageRunCommand(base *cmdutil.App) *cobra.Command {
 	}
 	flags := c.Flags()
 	flags.IntVar(&f.CPUs, "cpus", 1, "number of processors; the image's own firmware has one, so on TDX more need the host's")
-	flags.StringVar(&f.memory, "memory", "", "of the machine (default 4GB; on TDX what the image was measured for)")
+	flags.StringVar(&f.memory, "ram", "", "memory of the machine (default 4GB; on TDX what the image was measured for)")
 	flags.StringSliceVar(&f.publish, "publish", []string{"127.0.0.1:8000", "127.0.0.1:9000"},
 		"addresses of this host that lead to the same ports of the machine")
 	flags.BoolVar(&f.Isolated, "isolated", false, "let the machine open no connection")
@@ -64,7 +64,7 @@ func imageRunCommand(base *cmdutil.App) *cobra.Command {
 // complete fills in the machine from the flags that are texts, and from the arguments.
 func (f *imageRunFlags) complete(args []string) (err error) {
 	const maxCPUs = 255
-	f.MemoryMiB, err = parseMemoryFlag(f.memory)
+	f.MemoryMiB, err = parseRAMFlag(f.memory)
 	if err != nil {
 		return err
 	}
@@ -92,14 +92,14 @@ func (f *imageRunFlags) complete(args []string) (err error) {
 	return err
 }
 
-// parseMemoryFlag returns the MiB of --memory, or 0 without that flag.
-func parseMemoryFlag(text string) (int, error) {
+// parseRAMFlag returns the MiB of --ram, or 0 without that flag.
+func parseRAMFlag(text string) (int, error) {
 	if text == "" {
 		return 0, nil
 	}
 	size, err := config.ParseSize(text)
 	if err != nil || size.Bytes < image.MinMemoryMiB<<20 || size.Bytes > image.MaxMemoryMiB<<20 {
-		return 0, cmdutil.Usagef("--memory %.40q: want at least 512MB, as 4GB", text)
+		return 0, cmdutil.Usagef("--ram %.40q: want at least 512MB, as 4GB", text)
 	}
 	return int(size.Bytes >> 20), nil
 }

@@ -68,11 +68,11 @@ func (a *app) ledgerShowCmd() *cobra.Command {
 			"shown with its transaction, and the exit code is then 4. Without --service-cert all of the ledger could be forged, the\n" +
 			"members too. Code and data that a vote changes are printed as differences. An event with more of them than fit a few\n" +
 			"screens begins with a warning, and --full prints all.\n\n" +
-			"--nodes audits the whole ledger, and verifies the evidence of every node that the service ever had, as of the time when\n" +
+			"--node-evidence audits the whole ledger, and verifies the evidence of every node that the service ever had, as of the time when\n" +
 			"it was endorsed, or of --at. --governance shows whether the members trusted that code. Exit code 4 means that the\n" +
 			"ledger or some evidence does not verify.",
 		Example: "  concordat ledger show ledger --transaction 2.145 --service-cert service_cert.pem --recovery-key member0_enc_privk.pem\n  concordat ledger show ledger --table public:ccf.gov.proposals_info --values\n" +
-			"  concordat ledger show ledger --governance --replay --service-cert service_cert.pem\n  concordat ledger show ledger --nodes --service-cert service_cert.pem",
+			"  concordat ledger show ledger --governance --replay --service-cert service_cert.pem\n  concordat ledger show ledger --node-evidence --service-cert service_cert.pem",
 		Args: atLeastOne("the ledger's directories"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := a.checkFlagRules(c, showRules); err != nil {
@@ -139,7 +139,7 @@ func (f *showFlags) addFlags(c *cobra.Command) {
 		"with --service-cert: accept a ledger that only nodes of the service signed last, as CCF wrote it before version 6")
 	c.Flags().BoolVar(&f.allowUnproven, "allow-unproven", false,
 		"with --replay: accept decisions of old releases that cannot be run again")
-	c.Flags().BoolVar(&f.nodes, "nodes", false,
+	c.Flags().BoolVar(&f.nodes, "node-evidence", false,
 		"verify the evidence of all nodes about their code and machine")
 	f.policy.AddFlags(c)
 }

@@ -47,7 +47,7 @@ func (a *app) receiptVerifyCmd() *cobra.Command {
 		Long: "FILE is a receipt, JSON or COSE; - reads standard input. The service's certificate is all that is trusted. The first\n" +
 			"line says what is proven. A receipt that names no transaction proves less than one that does. Exit code 4 means that\n" +
 			"the receipt proves nothing, and 2 that an input is malformed. For an answer of a model, give --inference.\n\n" +
-			"For the proof that `call --receipt` saves at a provable endpoint, it also says what was asked and answered, and by\n" +
+			"For the proof that `call --save-receipt` saves at a provable endpoint, it also says what was asked and answered, and by\n" +
 			"which app. --app or --pin demand that app.\n\n" +
 			"The receipt may be in base64, in the header x-concordat-receipt, or in a saved response.\n" +
 			"FILE may also be a transparent statement (SCITT), or a receipt with its application claims. Both are checked against\n" +

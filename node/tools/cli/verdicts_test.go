@@ -90,17 +90,17 @@ func TestEachPairOfFlagsOfShow(t *testing.T) {
 	values := map[string]string{
 		"from": "16", "to": "17", "transaction": "2.1", "member": "1b761a1e",
 		"values": "", "full": "",
-		"table": tables.ProposalsInfoTable, "governance": "", "replay": "", "nodes": "",
+		"table": tables.ProposalsInfoTable, "governance": "", "replay": "", "node-evidence": "",
 		"recovery-key": strings.TrimPrefix(withKeys, " --recovery-key"), "receipt": "2.23.json",
 		"accept-node-signatures": "", "allow-unproven": "", "allow": "virtual",
 		"at": "2030-01-01T00:00:00Z",
 	}
 	// For each flag, the others beside which this ledger leaves it nothing to change.
 	satisfied := map[string]string{
-		"values":       "full recovery-key transaction",         // which imply it
-		"full":         "values recovery-key transaction nodes", // which leave nothing out
-		"recovery-key": "transaction",                           // 2.1 has no private part
-		"receipt":      "nodes",                                 // it is of this ledger
+		"values":       "full recovery-key transaction",                 // which imply it
+		"full":         "values recovery-key transaction node-evidence", // which leave nothing out
+		"recovery-key": "transaction",                                   // 2.1 has no private part
+		"receipt":      "node-evidence",                                 // it is of this ledger
 	}
 	alone := map[string]string{}
 	for name, value := range values {
@@ -165,7 +165,7 @@ func TestEachPairOfFlagsOfVerify(t *testing.T) {
 
 func TestNoVerdictSaysMoreThanWasChecked(t *testing.T) {
 	run := enterStoredService(t)
-	const nodes = " --nodes --allow virtual"
+	const nodes = " --node-evidence --allow virtual"
 	for _, c := range []struct {
 		line string
 		code int
@@ -178,8 +178,8 @@ func TestNoVerdictSaysMoreThanWasChecked(t *testing.T) {
 		{"ledger show unsigned" + nodes + withCert, exitOK, "2.3 to 2.3 are not signed yet"},
 		{"ledger show unsigned --receipt 2.23.json" + nodes + withCert, exitRefused, "2.23.json"},
 		{"ledger show ledger --service-cert ../common/member0_cert.pem" + nodes, exitRefused, "proves nothing"},
-		{"ledger show ledger --governance --replay" + nodes, exitUsage, "--nodes excludes --governance"},
-		{"ledger show ledger --governance --nodes=false", exitOK, "time of the entry 20"},
+		{"ledger show ledger --governance --replay" + nodes, exitUsage, "--node-evidence excludes --governance"},
+		{"ledger show ledger --governance --node-evidence=false", exitOK, "time of the entry 20"},
 		{"ledger show ledger --accept-node-signatures", exitOK, "has no effect without --service-cert"},
 
 		{"ledger show ledger --transaction 2.23" + withCert, exitOK, "signed, commit not proven"},

@@ -487,7 +487,7 @@ func (r *auditResult) writeService(w io.Writer) {
 	if r.Fingerprint != "" {
 		fmt.Fprintf(w, "  service fingerprint %s\n", r.Fingerprint)
 	}
-	note := "as the ledger says: `concordat ledger show --nodes` verifies the evidence"
+	note := "as the ledger says: `concordat ledger show --node-evidence` verifies the evidence"
 	switch {
 	case len(r.Platforms) == 0:
 		fmt.Fprintln(w, "  platform unknown: these files record no trusted node")

@@ -110,7 +110,7 @@ func (x *Explorer) listUnproven() []string {
 	add("That a signed transaction was committed: only its receipt, or that of a later one, shows that.")
 	add("When anything happened: times are read from the clocks of the nodes' hosts.")
 	if describeUnprotected(r.Platforms) == "" {
-		add("That the nodes ran on the hardware that the ledger names: `concordat ledger show --nodes` verifies their evidence.")
+		add("That the nodes ran on the hardware that the ledger names: `concordat ledger show --node-evidence` verifies their evidence.")
 	}
 	if u := r.Unsigned; u != nil {
 		add("%s to %s: no signature covers them yet.", u.First, u.Last)

@@ -104,7 +104,7 @@ func (s *State) Plan(operator, from string, to founding.Addresses) (m tables.Mov
 	case len(own) == 0:
 		return m, errors.New("that organisation has no node in the service: start one at the new address, after `concordat join`")
 	case !s.hasSeatAt(operator, m.From):
-		return m, fmt.Errorf("say with --from which node moves: that organisation has %s", escape.Line(strings.Join(own, " and ")))
+		return m, fmt.Errorf("say with --old-address which node moves: that organisation has %s", escape.Line(strings.Join(own, " and ")))
 	case len(s.Seats) < minSeats:
 		return m, fmt.Errorf("a service of %s loses its quorum while one moves: add a node at the new address, then remove the old one", escape.Plural(len(s.Seats), "node", "nodes"))
 	}

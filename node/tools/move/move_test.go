@@ -101,7 +101,7 @@ func TestPlansThatAreRefused(t *testing.T) {
 	fixture.Fails(t, fixture.Err(s.Plan("bob", "", to)), "has a:1 and b:1")
 	fixture.Fails(t, fixture.Err(s.Plan("bob", "a:1", to)), "loses its quorum")
 	s.Seats = append(s.Seats, Seat{"carol", []string{"c:1"}})
-	fixture.Fails(t, fixture.Err(s.Plan("bob", "c:1", to)), "--from")
+	fixture.Fails(t, fixture.Err(s.Plan("bob", "c:1", to)), "--old-address")
 	fixture.Returns(s.Plan("carol", "", to))(t,
 		tables.Move{From: "c:1", Address: "new:1", PeerAddress: "new:2"})
 }

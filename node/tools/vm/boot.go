@@ -35,7 +35,7 @@ func (m *Machine) Warnings() (warnings []string) {
 	case target == image.SNP && !own:
 		warnings = append(warnings, "this image's firmware lets the host run any program under the image's measurement: build the image with this version")
 	case target == image.SNP && m.MemoryMiB > maxSNPMemoryMiB:
-		warnings = append(warnings, "the firmware for SEV-SNP may refuse more than 512GB of memory: lower --memory if it does")
+		warnings = append(warnings, "the firmware for SEV-SNP may refuse more than 512GB of memory: lower --ram if it does")
 	case target == image.SNP && m.Firmware != "":
 		warnings = append(warnings, "--firmware has no effect: SEV-SNP measures the image's own firmware")
 	case target == image.TDX && !own:
@@ -44,7 +44,7 @@ func (m *Machine) Warnings() (warnings []string) {
 			warnings = append(warnings, "the image's measurement is for its own firmware: build it with LIKE=QUOTE for this machine")
 		}
 	case target == image.TDX && m.Confidential && m.MemoryMiB != listedMiB:
-		warnings = append(warnings, fmt.Sprintf("the image's measurement is for %dMB of memory: leave --memory out, or list a build with MEMORY=%dMB", listedMiB, m.MemoryMiB))
+		warnings = append(warnings, fmt.Sprintf("the image's measurement is for %dMB of memory: leave --ram out, or list a build with MEMORY=%dMB", listedMiB, m.MemoryMiB))
 	}
 	return warnings
 }

@@ -41,7 +41,7 @@ func (a app) verifyCmd() *cobra.Command {
 			"connection. Then it verifies the evidence of all other nodes that the members trust. It prints what code they run, and\n" +
 			"the certificate of their service. With --service-cert, that service must have endorsed the node. Exit code 4 means\n" +
 			"that the service is refused.\n\n" +
-			"These nodes cannot prove who had the service's key before them: `concordat ledger show DIR --nodes` verifies every\n" +
+			"These nodes cannot prove who had the service's key before them: `concordat ledger show DIR --node-evidence` verifies every\n" +
 			"node that the ledger ever had.\n\n" +
 			"--pin names a file. If it does not exist, code, versions and certificate are written to it. If it exists, the service\n" +
 			"must still match it. Check the measurements before you pin them: only you know which code you expect. Without\n" +

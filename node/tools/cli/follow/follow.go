@@ -86,8 +86,8 @@ func Command(base *cmdutil.App) *cobra.Command {
 			"if that loses nothing which the follower knows of and runs listed code. More than half of the members' followers open it.\n\n" +
 			"With --once, exit code 4 means that a source has something else than the service signed or the follower verified,\n" +
 			"and 3 that a source was not read to its end.",
-		Example: "  concordat follow https://127.0.0.1:8000,https://127.0.0.1:8001 --service-cert service_cert.pem --to copy --feed -\n" +
-			"  concordat follow ledger --to copy --once --feed feed.jsonl --kind governance",
+		Example: "  concordat follow https://127.0.0.1:8000,https://127.0.0.1:8001 --service-cert service_cert.pem --into copy --feed -\n" +
+			"  concordat follow ledger --into copy --once --feed feed.jsonl --kind governance",
 		Args: cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error {
 			a.DetachLog()
@@ -123,7 +123,7 @@ func (f *followFlags) addFlags(c *cobra.Command) {
 	flags := c.Flags()
 	flags.StringVar(&f.cert, "service-cert", "service_cert.pem",
 		"certificate of the service, of one that it was recovered from, or of its authority; a file named ca_cert.pem is kept current")
-	flags.StringVar(&f.dir, "to", "", "the follower's folder, for the copy and its own files")
+	flags.StringVar(&f.dir, "into", "", "the follower's folder, for the copy and its own files")
 	flags.StringVar(&f.sealKey, "seal-key", "",
 		"file with the key that seals the follower's own files, made if it is missing (default: DIR.key, beside the folder)")
 	flags.BoolVar(&f.nodeSignatures, "accept-node-signatures", false,
@@ -165,7 +165,7 @@ const maxUnsignedMiB = 2047
 func (f *followFlags) validate() error {
 	switch {
 	case f.dir == "":
-		return cmdutil.Usagef("say where the copy goes: --to DIR")
+		return cmdutil.Usagef("say where the copy goes: --into DIR")
 	case f.maxUnsigned < 32 || f.maxUnsigned > maxUnsignedMiB:
 		return cmdutil.Usagef("--max-unsigned %d: want 32 to %d", f.maxUnsigned, maxUnsignedMiB)
 	case len(f.hooks) > 0 && f.hookSecret == "":

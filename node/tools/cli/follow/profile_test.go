@@ -24,7 +24,7 @@ func TestOnlyTheProfilesOwnFollowerSigns(t *testing.T) {
 	}
 	fixture.Check(t, p.Write(profile.FolderFile))
 	for line, signs := range map[string]bool{
-		"": true, "--to copy": true, "--to second": false, "ledger --to copy": false,
+		"": true, "--into copy": true, "--into second": false, "ledger --into copy": false,
 	} {
 		a := app{&cmdutil.App{Env: func(string) string { return "" }}}
 		var f followFlags

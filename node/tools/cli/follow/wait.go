@@ -65,7 +65,7 @@ func (f *waitFlags) waitReached(ctx context.Context, dir string) error {
 	return f.Poll(ctx, func(context.Context) error {
 		s, err := follow.MemoryIn(dir).Status()
 		if errors.Is(err, fs.ErrNotExist) {
-			return cmdutil.Behind(fmt.Errorf("no follower has run in %s: name the folder of its --to", dir))
+			return cmdutil.Behind(fmt.Errorf("no follower has run in %s: name the folder of its --into", dir))
 		} else if err != nil {
 			return err
 		}

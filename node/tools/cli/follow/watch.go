@@ -122,7 +122,7 @@ func (a app) printStatus(ctx context.Context, dir string, maxAge time.Duration,
 	isOwnHealth bool) error {
 	s, err := follow.MemoryIn(dir).Status()
 	if errors.Is(err, fs.ErrNotExist) {
-		return cmdutil.Behind(fmt.Errorf("no follower has run in %s: name the folder of its --to", dir))
+		return cmdutil.Behind(fmt.Errorf("no follower has run in %s: name the folder of its --into", dir))
 	}
 	if err == nil && s.SignsWith == "" { // its last run may have been one of 0.5.0
 		files := backup.KeyringDirs{filepath.Join(dir, "keyring")}
@@ -178,7 +178,7 @@ func (a app) acknowledge(dir, transaction string) error {
 	case errors.Is(err, follow.ErrNoSuchRecovery):
 		return a.acknowledgeDiscrepancies(dir, id)
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("no follower has run in %s: name the folder of its --to", dir)
+		return fmt.Errorf("no follower has run in %s: name the folder of its --into", dir)
 	case err != nil:
 		return err
 	}

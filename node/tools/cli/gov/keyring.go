@@ -56,7 +56,7 @@ func (a app) reportKeyringCmd() *cobra.Command {
 			case f.none == (len(args) > 0):
 				return cmdutil.Usagef("name the folders that may have files of the keyring, or else say --none")
 			case f.follower != "" && !follow.IsFollowerDir(f.follower):
-				return cmdutil.Usagef("no follower has run in %s: name the folder of its --to", f.follower)
+				return cmdutil.Usagef("no follower has run in %s: name the folder of its --into", f.follower)
 			}
 			return a.runKeyringReport(c.Context(), &f, args)
 		},

@@ -34,7 +34,7 @@ func (a app) prepareCmd() *cobra.Command {
 // newPrepareCmd completes a command. run gets the folder of the Secret.
 func newPrepareCmd(c *cobra.Command,
 	run func(ctx context.Context, from string) error) *cobra.Command {
-	from := c.Flags().String("from", "/etc/concordat/secret", "folder at which the Secret is mounted")
+	from := c.Flags().String("secret-dir", "/etc/concordat/secret", "folder at which the Secret is mounted")
 	c.Args = cmdutil.ExactArgs(0, "no arguments")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if p, _ := profile.Read(profile.FolderFile); p != nil && hasMembersKey(p) {

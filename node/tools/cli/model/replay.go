@@ -42,7 +42,7 @@ func (a app) replayCmd() *cobra.Command {
 			"service gave the answer. Exit code 4 means that they do not hold.\n\n" +
 			"Without the model, --ask lets a node compute. It does so for the model's callers and auditors, and only for an inference\n" +
 			"in its ledger. --pin names the file that `concordat attest verify --pin` wrote: the node must then run that code.",
-		Example: "  concordat model replay loan-risk.onnx request.json answer.json --receipt-file receipt.json\n" +
+		Example: "  concordat model replay loan-risk.onnx request.json answer.json --save-receipt receipt.json\n" +
 			"  concordat model replay request.json answer.json --ask --cert carol_cert.pem --key carol_privk.pem --pin service.pin.json",
 		Args: func(c *cobra.Command, args []string) error {
 			if f.remote {
@@ -55,8 +55,8 @@ func (a app) replayCmd() *cobra.Command {
 			return a.runReplay(c.Context(), &f, args)
 		},
 	}
-	c.Flags().StringVar(&f.claims, "claims-file", "claims.json", "file to write the claims to")
-	c.Flags().StringVar(&f.receipt, "receipt-file", "", "file to write the answer's receipt to")
+	c.Flags().StringVar(&f.claims, "save-claims", "claims.json", "file to write the claims to")
+	c.Flags().StringVar(&f.receipt, "save-receipt", "", "file to write the answer's receipt to")
 	f.memory.addFlag(c)
 	c.Flags().BoolVar(&f.remote, "ask", false,
 		"let a node of the service compute, instead of MODEL")

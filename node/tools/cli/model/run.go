@@ -26,7 +26,7 @@ import (
 type memoryFlag uint32
 
 func (m *memoryFlag) addFlag(c *cobra.Command) {
-	c.Flags().Uint32Var((*uint32)(m), "memory", onnx.DefaultMemory>>20,
+	c.Flags().Uint32Var((*uint32)(m), "max-memory", onnx.DefaultMemory>>20,
 		"most MiB that the tensors of the run may take")
 }
 
@@ -38,7 +38,7 @@ func (m memoryFlag) runInference(ctx context.Context, model *onnx.Model,
 	})
 	switch {
 	case errors.Is(err, onnx.ErrLimit):
-		return nil, fmt.Errorf("%w: raise --memory, or send fewer rows", err)
+		return nil, fmt.Errorf("%w: raise --max-memory, or send fewer rows", err)
 	case errors.Is(err, onnx.ErrInput):
 		return nil, cmdutil.Refused(err)
 	case err != nil:

@@ -56,7 +56,7 @@ func MoveCommand(base *cmdutil.App) *cobra.Command {
 	c.Flags().StringVar(&r.peer, "peer-address", "",
 		"where other nodes are to reach yours (default: the port plus 1000)")
 	c.Flags().StringVar(&r.bind, "bind", "", "where the node is to listen, behind NAT")
-	c.Flags().StringVar(&r.from, "from", "", "the node's present address, if you run several")
+	c.Flags().StringVar(&r.from, "old-address", "", "the node's present address, if you run several")
 	c.Flags().BoolVar(&r.cancel, "cancel", false, "propose instead that the node stays where it is")
 	c.Flags().BoolVar(&r.print, "print", false, "only print the proposal, for concordat gov propose")
 	return cmdutil.AllowIDOutput(c)

@@ -32,7 +32,7 @@ type proposerFlags struct {
 type replaceFlags struct {
 	proposerFlags
 	old, new string
-	submit   bool
+	vote     bool
 	wait     cmdutil.WaitFlags
 }
 
@@ -49,10 +49,10 @@ func ReplaceCommand(base *cmdutil.App) *cobra.Command {
 		Use:   "replace",
 		Short: "Write the proposal that replaces a dead node by a new one",
 		Long: "Asks the service which node is dead and which one waits to join, and prints one proposal that removes the first and\n" +
-			"trusts the second. With --submit and a member's key it is proposed, with that member's vote. Exit code 3 means that no\n" +
+			"trusts the second. With --vote and a member's key it is proposed, with that member's vote. Exit code 3 means that no\n" +
 			"node is dead, or that none waits.",
 		Example: "  concordat node replace > replace.json\n" +
-			"  concordat node replace --submit --member-cert alice_cert.pem --member-key alice_privk.pem\n" +
+			"  concordat node replace --vote --member-cert alice_cert.pem --member-key alice_privk.pem\n" +
 			"  concordat node replace --old 2f1a… --new 9c07…",
 		Args: cmdutil.ExactArgs(0, "no arguments"),
 		RunE: func(c *cobra.Command, _ []string) error { return r.run(c.Context()) },
@@ -63,11 +63,11 @@ func ReplaceCommand(base *cmdutil.App) *cobra.Command {
 	c.Flags().StringVar(&r.old, "old", "", "the node that leaves; default: the one that is dead")
 	c.Flags().StringVar(&r.new, "new", "",
 		"the node that replaces it; default: the one of the same operator that waits, at the same host if there are several")
-	c.Flags().BoolVar(&r.submit, "submit", false, "propose it as a member, and vote for it")
+	c.Flags().BoolVar(&r.vote, "vote", false, "propose it as a member, and vote for it")
 	r.signer.AddFlags(c)
 	r.note.AddFlags(c)
 	r.wait.AddFlags(c, "a node is dead and another one waits for its seat")
-	cmdutil.SignOnlyWith(c, "submit")
+	cmdutil.SignOnlyWith(c, "vote")
 	return cmdutil.AllowIDOutput(c)
 }
 
@@ -76,7 +76,7 @@ type replacement struct {
 	Old      *Node           `json:"old"`
 	New      *Node           `json:"new"`
 	Proposal json.RawMessage `json:"proposal"`
-	// Submitted is the proposal as the service has it; nil without --submit.
+	// Submitted is the proposal as the service has it; nil without --vote.
 	Submitted   *client.Proposal `json:"submitted,omitempty"`
 	Transaction string           `json:"transaction_id,omitempty"`
 }
@@ -86,12 +86,12 @@ func (r *replacement) CreatedID() string { return r.Submitted.ID }
 
 func (r *replaceRunner) validateFlags() error {
 	switch {
-	case r.submit && (r.signer.MemberCert == "" || r.signer.IsManual()):
-		return cmdutil.Usagef("--submit needs --member-cert and --member-key or --signer: name the files of the member who signs")
-	case !r.submit && r.Output == "id":
-		return cmdutil.Usagef("--output id prints the id of a submitted proposal: add --submit")
-	case !r.submit && r.signer != (cmdutil.SignerFlags{}):
-		return cmdutil.Usagef("--signer, --member-cert and --member-key are for --submit")
+	case r.vote && (r.signer.MemberCert == "" || r.signer.IsManual()):
+		return cmdutil.Usagef("--vote needs --member-cert and --member-key or --signer: name the files of the member who signs")
+	case !r.vote && r.Output == "id":
+		return cmdutil.Usagef("--output id prints the id of a submitted proposal: add --vote")
+	case !r.vote && r.signer != (cmdutil.SignerFlags{}):
+		return cmdutil.Usagef("--signer, --member-cert and --member-key are for --vote")
 	}
 	return nil
 }
@@ -122,7 +122,7 @@ func (r *replaceRunner) run(ctx context.Context) error {
 	if out.Proposal, err = note.AddTo(out.Proposal); err != nil {
 		return err
 	}
-	if !r.submit {
+	if !r.vote {
 		if !r.JSON() {
 			fmt.Fprintln(r.Err, out.describeProposal()) // standard output has only the proposal
 		}

@@ -55,7 +55,7 @@ func (a app) rehearseCmd() *cobra.Command {
 		"name of a member who takes part, with which the names of the key files begin; may be repeated")
 	c.Flags().StringArrayVar(&f.signers, "signer", nil,
 		"instead of NAME_privk.pem: program that signs with a key in a vault, as NAME=PROGRAM, or PROGRAM for every member; may be repeated")
-	c.Flags().StringVar(&f.sandbox, "sandbox", "",
+	c.Flags().StringVar(&f.sandbox, "staging", "",
 		"folder to make the sandbox in, with room for the service's state (default: the system's temporary folder)")
 	return c
 }
@@ -88,7 +88,7 @@ func (a app) runRehearsal(ctx context.Context, f *rehearseFlags, files credentia
 		return err
 	}
 	if o.Sandbox, err = os.MkdirTemp(f.sandbox, "concordat-rehearsal-"); err != nil {
-		return fmt.Errorf("a folder for the sandbox: %w: name another with --sandbox", err)
+		return fmt.Errorf("a folder for the sandbox: %w: name another with --staging", err)
 	}
 	defer os.RemoveAll(o.Sandbox)
 	ctx, stop := signal.NotifyContext(ctx, cmdutil.StopSignals()...)

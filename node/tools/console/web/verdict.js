@@ -180,7 +180,7 @@ export function Advice({ of: v }) {
     counts && (counts.alive < counts.trusted || counts.vacant_seats > 0)
       ? [
           "Have the operator start the missing node again. It joins as a new node.",
-          "Unless automatic node replacement lets it in, propose it: `concordat node replace --submit`.",
+          "Unless automatic node replacement lets it in, propose it: `concordat node replace --vote`.",
         ]
       : states[v.state].advice;
   const { remedy, waiting = [], conditions = [], repairs = [], tasks = [] } = v.summary ?? {};
