@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -154,13 +155,20 @@ func asNodeCommand(args []string) []string {
 func (a *app) rootCmd() *cobra.Command {
 	var version bool
 	program := a.program.Name
-	long := "Organisations share one service. They need not trust each other, nor the operators of the machines.\nStart with `" + program + " dev`."
+	long := "Organisations share one service. They need not trust each other, nor the operators of the machines.\n\n" +
+		"To try it on this machine, start with `" + program + " dev`.\n" +
+		"For a real service, each organisation makes its keys with `init member`. One founds the service with `init service`,\n" +
+		"and the others `join` it. Each runs its node with `up`. docs/DEPLOY.md goes through it step by step."
 	if a.program.App != nil {
-		long += "\nThe nodes of this executable serve the application " + program +
+		long += "\n\nThe nodes of this executable serve the application " + program +
 			", which is compiled in; everything else is concordat's."
 	}
 	root := a.groupCmd(program, "A confidential consortium ledger", long,
-		"  concordat dev --members 3 js-apps/banking\n  concordat --config config.json")
+		"  concordat dev --members 3 js-apps/banking\n"+
+			"  concordat init member alice\n"+
+			"  concordat init service alice.card bob.card carol.card --address alice.example.com:8000\n"+
+			"  concordat join service.invitation --address bob.example.com:8000\n"+
+			"  concordat up")
 	help := root.RunE
 	root.RunE = func(c *cobra.Command, args []string) error {
 		if version {
@@ -196,6 +204,7 @@ func (a *app) rootCmd() *cobra.Command {
 		a.loginCmd(), operate.StatusCommand(a.App), a.versionCmd(), a.registerCmd(),
 	)
 	root.SetHelpCommand(helpCmd(root))
+	root.SetHelpFunc(printHelp)
 	root.AddCommand(founding.InitCommand(a.App, a.program.Builtins))
 	root.AddCommand(founding.JoinCommand(a.App), up.Command(a.App), imageCommand(a.App))
 	root.AddCommand(disclosure.Command(a.App), kubernetes.Command(a.App))
@@ -218,7 +227,10 @@ func helpCmd(root *cobra.Command) *cobra.Command {
 		Example: "  concordat help gov propose\n  concordat help config",
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(args) == 1 && args[0] == "config" {
-				reference.WriteKeys(root.OutOrStdout())
+				var keys strings.Builder
+				reference.WriteKeys(&keys)
+				out := root.OutOrStdout()
+				fmt.Fprint(out, cmdutil.WrapText(keys.String(), helpWidth(out)))
 				return nil
 			}
 			c, rest, err := root.Find(args)

@@ -174,7 +174,7 @@ func WriteKeys(w io.Writer) {
 		} else if k.Default != "" {
 			heading += " (default: " + k.Default + ")"
 		}
-		fmt.Fprintf(w, "%s\n    %s\n", heading, link.ReplaceAllString(k.Meaning, "$1 (docs/$2)"))
+		fmt.Fprintf(w, "%s\n    %s.\n", heading, link.ReplaceAllString(k.Meaning, "$1 (docs/$2)"))
 		if k.Affects != "node" {
 			fmt.Fprintf(w, "    It affects the %s.\n", k.Affects)
 		}

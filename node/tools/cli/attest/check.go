@@ -40,14 +40,14 @@ func (a app) checkCmd() *cobra.Command {
 		Long: "Verifies a quote or report up to the vendor's root key, which is built in, and prints what it proves. Exit code 4\n" +
 			"means that the evidence does not verify, and 2 that a file is malformed or collateral is missing.\n\n" +
 			"--collateral names the files that belong to the evidence, in any order:\n" +
-			"sgx, tdx: Open Enclave's endorsements, a dump of Intel's library, or TCB info, QE identity, issuer chains and lists of\n" +
-			"revoked certificates, each in a file.\n" +
-			"snp: the three certificates (PEM) and, if there are any, AMD's list of revoked ones (DER) and the UVM endorsement.\n" +
-			"azure: the same certificates. The evidence is a node's, or the paravisor's report; that needs the TPM's quote, its\n" +
-			"signature and the registers' values too.\n" +
-			"uvm: the report that is endorsed, or nothing.\n" +
-			"maa: the issuer's keys (JWKS). Without this file they are fetched from ISSUER/certs, where ISSUER is the address in\n" +
-			"--issuer, never one from the token. Nothing else is fetched.",
+			"  * sgx, tdx: Open Enclave's endorsements, a dump of Intel's library, or TCB info, QE identity, issuer chains and lists of\n" +
+			"    revoked certificates, each in a file.\n" +
+			"  * snp: the three certificates (PEM) and, if there are any, AMD's list of revoked ones (DER) and the UVM endorsement.\n" +
+			"  * azure: the same certificates. The evidence is a node's, or the paravisor's report; that needs the TPM's quote, its\n" +
+			"    signature and the registers' values too.\n" +
+			"  * uvm: the report that is endorsed, or nothing.\n" +
+			"  * maa: the issuer's keys (JWKS). Without this file they are fetched from ISSUER/certs, where ISSUER is the address in\n" +
+			"    --issuer, never one from the token. Nothing else is fetched.",
 		Example: "  concordat attest check --format snp --evidence report.bin --collateral chain.pem --collateral uvm.cose\n" +
 			"  concordat attest check --format tdx --evidence quote.bin --collateral collateral.bin --at 2026-06-20T00:00:00Z --allow OutOfDate --output json\n" +
 			"  concordat attest check --format maa --evidence token.jwt --issuer https://sharedeus.eus.attest.azure.net",

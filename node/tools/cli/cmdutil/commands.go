@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"concordat/ledger/base/escape"
 )
@@ -47,6 +48,22 @@ func UnknownCommand(c *cobra.Command, name string) error {
 func suggestCommands(c *cobra.Command, name string) []string {
 	c.SuggestionsMinimumDistance = 2
 	return c.SuggestionsFor(name)
+}
+
+// argumentAnnotation marks the flags of MarkActionArgument.
+const argumentAnnotation = "action-argument"
+
+// MarkActionArgument says that a flag gives an argument of a governance action. The action decides
+// what its name means, so help lists it among the command's own flags, with its type as the
+// placeholder.
+func MarkActionArgument(f *pflag.Flag) {
+	f.Annotations = map[string][]string{argumentAnnotation: nil}
+}
+
+// IsActionArgument reports whether MarkActionArgument has marked a flag.
+func IsActionArgument(f *pflag.Flag) bool {
+	_, marked := f.Annotations[argumentAnnotation]
+	return marked
 }
 
 // shellSafe matches texts without special characters for a shell.

@@ -30,6 +30,14 @@ func (a *App) OnTerminal() bool {
 	return ok
 }
 
+// TerminalColumns returns the width of the terminal behind a stream, or 0 if there is none.
+func TerminalColumns(w io.Writer) (columns int) {
+	if fd, ok := terminalFD(w); ok {
+		columns, _, _ = term.GetSize(fd)
+	}
+	return columns
+}
+
 // CanPrompt reports whether a person would see a question and could answer it.
 func (a *App) CanPrompt() bool {
 	_, in := terminalFD(a.In)
@@ -65,11 +73,7 @@ func (a *App) PrintWrapped(v any, text func(io.Writer)) error {
 	return a.Print(v, func(w io.Writer) {
 		var all strings.Builder
 		text(&all)
-		columns := 0
-		if fd, ok := terminalFD(a.Out); ok {
-			columns, _, _ = term.GetSize(fd)
-		}
-		fmt.Fprint(w, wrapLines(all.String(), columns))
+		fmt.Fprint(w, wrapLines(all.String(), TerminalColumns(a.Out)))
 	})
 }
 

@@ -103,6 +103,7 @@ func (m *actionBuilder) actionCmd(spec *action.Action) *cobra.Command {
 		f := &spec.Fields[i]
 		given[i].field = f
 		flag := c.Flags().VarPF(&given[i], f.Flag, "", flagUsage(f))
+		cmdutil.MarkActionArgument(flag)
 		if f.Kind == action.Switch {
 			flag.NoOptDefVal = "true"
 		}
