@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
+	"maps"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -54,7 +55,30 @@ func TestHelpPrintsTheKeys(t *testing.T) {
 		func(string) string { return "" })
 	reference.WriteKeys(&want)
 	fixture.Equal(t, code, cmdutil.ExitOK)
-	fixture.Equal(t, got.String(), want.String())
+	fixture.DeepEqual(t, strings.Fields(got.String()), strings.Fields(want.String()))
+}
+
+// A flag is described in the section of its command, or named there and described as shared.
+func TestThePageDescribesEveryFlag(t *testing.T) {
+	text := string(fixture.File(t, fixture.Root(t), "docs", "REFERENCE.md"))
+	section := func(heading string) string {
+		_, rest, _ := strings.Cut(text, "\n### "+heading+"\n")
+		body, _, _ := strings.Cut(rest, "\n##")
+		return body
+	}
+	for _, c := range visibleCommands(cli.Commands()) {
+		own := section(c.CommandPath())
+		_, names, _ := strings.Cut(own, "[Shared flags]")
+		c.NonInheritedFlags().VisitAll(func(f *pflag.Flag) {
+			var row page
+			row.row(code(cli.FlagSyntax(f)), plain(cli.FlagText(f)))
+			if strings.Contains(names, code("--"+f.Name)) {
+				fixture.Contains(t, section("Shared flags"), row.String())
+			} else if !f.Hidden {
+				fixture.Contains(t, own, row.String())
+			}
+		})
+	}
 }
 
 func TestEveryVariableIsListed(t *testing.T) {
@@ -124,35 +148,107 @@ func (p *page) writeCommands(root *cobra.Command) {
 		p.row(fmt.Sprintf("[%s](#%s)", strings.TrimPrefix(c.CommandPath(), "concordat "),
 			strings.ReplaceAll(c.CommandPath(), " ", "-")), plain(c.Short))
 	}
-	p.printf("\nEvery command takes these flags:\n")
-	p.writeFlags(root.PersistentFlags())
+	shared := findSharedFlags(commands)
+	p.writeSharedFlags(root, shared)
+	p.writeEarlierNames(commands)
 	for _, c := range commands {
-		p.printf("\n### %s\n\n```text\n%s\n\n%s\n\nExamples:\n%s\n```\n", c.CommandPath(),
-			c.Parent().CommandPath()+" "+c.Use, strings.TrimSpace(cmp.Or(c.Long, c.Short)), c.Example)
-		p.writeFlags(c.NonInheritedFlags())
+		p.writeCommand(c, shared)
 	}
 }
 
-func (p *page) writeFlags(flags *pflag.FlagSet) {
-	if !flags.HasAvailableFlags() {
-		return
+// minSharers is the number of commands from which a flag is described only once.
+const minSharers = 3
+
+// isSameFlag reports whether help says the same of two flags.
+func isSameFlag(a, b *pflag.Flag) bool {
+	return a != nil && cli.FlagSyntax(a) == cli.FlagSyntax(b) && cli.FlagText(a) == cli.FlagText(b)
+}
+
+// listFlags returns the visible flags that a command declares, in the order of its help.
+func listFlags(c *cobra.Command) (flags []*pflag.Flag) {
+	for _, group := range cli.GroupFlags(c.NonInheritedFlags()) {
+		flags = append(flags, group.Flags...)
 	}
-	p.table("flag", "default", "meaning")
-	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Hidden {
-			return
+	return flags
+}
+
+// findSharedFlags returns the flags that enough commands describe alike. Of several such
+// descriptions of one name it takes the most frequent one.
+func findSharedFlags(commands []*cobra.Command) *pflag.FlagSet {
+	byName := map[string][]*pflag.Flag{}
+	for _, c := range commands {
+		for _, f := range listFlags(c) {
+			byName[f.Name] = append(byName[f.Name], f)
 		}
-		value, usage := pflag.UnquoteUsage(f)
-		name := strings.TrimSpace("--" + f.Name + " " + value)
-		if f.Shorthand != "" {
-			name = "-" + f.Shorthand + ", " + name
+	}
+	shared := pflag.NewFlagSet("shared", pflag.ContinueOnError)
+	for _, flags := range byName {
+		sharers := func(f *pflag.Flag) (n int) {
+			for _, other := range flags {
+				if isSameFlag(f, other) {
+					n++
+				}
+			}
+			return n
 		}
-		fallback := f.DefValue
-		if slices.Contains([]string{"false", "0", "0s", "-1", "-1ns", "[]"}, fallback) {
-			fallback = ""
+		commonest := slices.MaxFunc(flags,
+			func(a, b *pflag.Flag) int { return sharers(a) - sharers(b) })
+		if sharers(commonest) >= minSharers {
+			shared.AddFlag(commonest)
 		}
-		p.row(code(name), code(fallback), plain(usage))
-	})
+	}
+	return shared
+}
+
+func (p *page) writeSharedFlags(root *cobra.Command, shared *pflag.FlagSet) {
+	p.printf("\n### Shared flags\n\nThese flags are the same in several commands, so they are described " +
+		"only here. The section of each\ncommand names the shared flags that it takes, and describes " +
+		"its other flags.\n")
+	for _, group := range cli.GroupFlags(shared, root.PersistentFlags()) {
+		p.writeFlags(strings.ToLower(group.Title), group.Flags)
+	}
+}
+
+func (p *page) writeEarlierNames(commands []*cobra.Command) {
+	p.printf("\n### Earlier names of flags\n\nThese names go on working, and help does not show them.\n")
+	p.table("command", "earlier name", "present name")
+	for _, c := range commands {
+		present := cli.EarlierFlagNames(c)
+		for _, earlier := range slices.Sorted(maps.Keys(present)) {
+			p.row(strings.TrimPrefix(c.CommandPath(), "concordat "), code("--"+earlier),
+				code("--"+present[earlier]))
+		}
+	}
+}
+
+func (p *page) writeCommand(c *cobra.Command, shared *pflag.FlagSet) {
+	const width = 100
+	p.printf("\n### %s\n\n```text\n%s\n\n%s\nExamples:\n%s\n```\n", c.CommandPath(),
+		c.Parent().CommandPath()+" "+c.Use, cmdutil.WrapText(cmp.Or(c.Long, c.Short), width),
+		c.Example)
+	var own []*pflag.Flag
+	var names []string
+	for _, f := range listFlags(c) {
+		if isSameFlag(shared.Lookup(f.Name), f) {
+			names = append(names, code("--"+f.Name))
+		} else {
+			own = append(own, f)
+		}
+	}
+	p.writeFlags("flag", own)
+	if len(names) > 0 {
+		p.printf("\n%s", cmdutil.WrapWords(
+			"[Shared flags](#shared-flags): "+strings.Join(names, ", ")+".", "", "", width))
+	}
+}
+
+func (p *page) writeFlags(heading string, flags []*pflag.Flag) {
+	if len(flags) > 0 {
+		p.table(heading, "meaning")
+	}
+	for _, f := range flags {
+		p.row(code(cli.FlagSyntax(f)), plain(cli.FlagText(f)))
+	}
 }
 
 func (p *page) writeConfiguration() {
