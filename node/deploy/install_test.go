@@ -158,6 +158,8 @@ func TestModules(t *testing.T) {
 		"GIT_CONFIG_VALUE_0=https://git.example/acme/concordat")
 	c.mustRun(t, "", "git", "clone", "--quiet", "--bare", root, "served.git")
 	c.mustRun(t, "", "git", "-C", "served.git", "branch", "--force", "main", "HEAD")
+	revision := c.mustRun(t, "", "git", "-C", "served.git", "rev-parse", "main")
+	c.env = append(c.env, "REVISION="+strings.TrimSpace(revision))
 	install := deploySection(t, "With Go")[0]
 	app := deploySection(t, "With your own app in Go")[0]
 	readme, call := readmeScript(t)

@@ -115,7 +115,7 @@ var (
 // A page with commands is read by a test, and shows none of that test's waiting.
 func TestCommandsOfTheManualAreRun(t *testing.T) {
 	sources := repositoryFiles(t, "tests/e2e/*.go", "tests/machine/*.go",
-		"tests/kubernetes/*.go", "node/deploy/*_test.go")
+		"tests/kubernetes/*.go", "tests/libraries/*.go", "node/deploy/*_test.go")
 	tests := strings.Join(slices.Collect(maps.Values(sources)), "\n")
 	for name, text := range manualPages(t) {
 		blocks := shellBlock.FindAllString(text, -1)

@@ -31,7 +31,11 @@ func (c *consortium) found() {
 
 // deployApp also hands the user his files, and starts the load.
 func (c *consortium) deployApp() {
-	c.runSection("DEPLOY.md", "## Deploy your app")
+	var earlierNames []string
+	if c.alice.Program != "" {
+		earlierNames = []string{"--save-receipt", "--receipt"}
+	}
+	c.runSection("DEPLOY.md", "## Deploy your app", earlierNames...)
 	for _, name := range []string{"dave_cert.pem", "dave_privk.pem", "receipt.json"} {
 		c.copyFile(c.alice.Path(name), c.user.Path(name))
 	}
