@@ -5,6 +5,7 @@ package kubernetes
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"concordat/tests/fixture"
@@ -21,7 +22,13 @@ type caller struct {
 // deployApp votes in the manual's app, with Dave as its user.
 func (g *group) deployApp() *caller {
 	g.t.Helper()
-	g.runBlocks(blocks(g.t, "DEPLOY.md", "## Deploy your app")...)
+	steps := blocks(g.t, "DEPLOY.md", "## Deploy your app")
+	if g.build == released { // it has only the flag's earlier name
+		for i := range steps {
+			steps[i].Script = strings.ReplaceAll(steps[i].Script, "--save-receipt", "--receipt")
+		}
+	}
+	g.runBlocks(steps...)
 	return &caller{site: g.sites[0]}
 }
 
