@@ -64,6 +64,29 @@ func TestEval(t *testing.T) {
 	}
 }
 
+// Each way to make a BigInt leaves other bytes in its unused half. In the plain engine those decide
+// whether sort calls its comparator.
+func TestSortSkipsItsComparatorForEqualBigInts(t *testing.T) {
+	const source = `
+		const large = 2n ** 64n, makers = [() => 1n, () => BigInt(1), () => BigInt("1"),
+			() => large + 1n - large, () => BigInt64Array.of(1n)[0], () => ~-2n, () => 3n >> 1n];
+		const ones = () => makers.flatMap((make, k) =>
+			[make(), [k].map(() => (Math.hypot(k, 0.1), make()))[0]]);
+		let calls = 0;
+		const compare = (a, b) => (calls++, a < b ? -1 : a > b ? 1 : 0);
+		ones().sort(compare);
+		ones().toSorted(compare);
+		Array.prototype.sort.call({...ones(), length: 2 * makers.length}, compare);
+		const needless = calls;
+		[[2n, 1n], [1n, -1n], [2n, 1], [2.5, 1.5]].map((pair) => pair.sort(compare)).join(" ") +
+			"; " + needless`
+	order, calls, _ := strings.Cut(run(t, generous, source), "; ")
+	fixture.Equal(t, order, "1,2 -1,1 1,2 1.5,2.5")
+	if Form() != PlainForm {
+		fixture.Equal(t, calls, "0", "calls for equal values")
+	}
+}
+
 func TestLimits(t *testing.T) {
 	tight := Limits{HeapBytes: 32 << 20, StackBytes: 1 << 20, Time: 300 * time.Millisecond}
 	growing := Limits{HeapBytes: 4 << 20, StackBytes: 1 << 20, Time: time.Minute}

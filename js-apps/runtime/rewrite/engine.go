@@ -62,7 +62,8 @@ func rewriteFile(name, text string) (string, error) {
 	case translatedFile:
 		text, err := rewriteFunctions(text+plantedFaults, engineImports, rewriteBody)
 		text = withOwnPointers(text)
-		return text + fmt.Sprintf(additions, maxFrame) + libraryAdditions() + hashAdditions, err
+		text += fmt.Sprintf(additions, maxFrame) + libraryAdditions()
+		return text + hashAdditions + sortAdditions, err
 	case depthFile:
 		return rewriteFunctions(text, regionImport, rewriteDepth)
 	}

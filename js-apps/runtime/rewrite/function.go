@@ -109,6 +109,9 @@ func (f *function) text(n ast.Node) string {
 	if text, ok := f.keyedText(n); ok {
 		return text
 	}
+	if text, ok := f.sortText(n); ok {
+		return text
+	}
 	if text, ok := f.shortcut(n); ok {
 		return text
 	}

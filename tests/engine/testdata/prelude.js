@@ -32,7 +32,7 @@ function show(x, level = 0) {
   return "{" + parts.slice(0, 6).map((part) => show(part?.[1], level + 1)) + "}";
 }
 const log = (x) => (write(show(x)), x);
-// No engine settles whether `sort` calls its comparator for two equal BigInts (js-apps/DESIGN.md).
+// In the plain engine, chance decides whether `sort` calls its comparator for two equal BigInts.
 const boxBigInt = (x) => (typeof x === "bigint" ? Object(x) : x);
 
 // Values of each class, and all built-in functions, each with a value that it accepts as `this`.
