@@ -19,6 +19,7 @@ import (
 	"concordat/ledger/disclosure"
 	"concordat/ledger/refusal"
 	"concordat/node/http/frontend"
+	"concordat/node/outputs"
 	"concordat/node/timeline"
 )
 
@@ -51,12 +52,13 @@ type Config struct {
 
 type handlers struct {
 	Config
-	slots chan struct{}
+	slots    chan struct{}
+	warnings outputs.LineLimiter
 }
 
 // Endpoints returns the endpoints for the actor gov, whose paths no application can answer.
 func Endpoints(c Config) []frontend.Endpoint {
-	h := &handlers{c, make(chan struct{}, maxScans)}
+	h := &handlers{Config: c, slots: make(chan struct{}, maxScans)}
 	return []frontend.Endpoint{
 		{
 			Verb: http.MethodGet, Path: "/disclosures", Mode: frontend.ReadOnly, Hidden: true,
@@ -179,7 +181,10 @@ func (h *handlers) readPage(ctx context.Context, scope disclosure.Scope,
 
 func (h *handlers) explainScanError(err error) error {
 	if unreadable, ok := errors.AsType[*unreadableError](err); ok {
-		h.Log.Warn("a disclosure needs a part of the ledger that cannot be read", "error", err)
+		if n, ok := h.warnings.Allow(); ok {
+			h.Log.Warn("a disclosure needs a part of the ledger that cannot be read", "error", err,
+				"not_logged", n)
+		}
 		return frontend.Unavailable(frontend.CodeHistoryUnavailable,
 			"This node cannot read transaction %d. Have an operator restore its ledger file or the archive.", unreadable.seqno)
 	}

@@ -11,7 +11,6 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/refusal"
 	"concordat/node/http/server"
-	"concordat/node/outputs"
 )
 
 // defaultForwardingTimeout is CCF's default for forwarding_timeout_ms.
@@ -160,8 +159,10 @@ func (c *Context) buildForwardedRequest(budget time.Duration) *ForwardedRequest 
 
 // handleForwardFailure answers when the primary did not. CCF's text for a timeout is not OData.
 func (c *Context) handleForwardFailure(ctx context.Context, id string, cause error) error {
-	c.Frontend.logger().WarnContext(outputs.OfRequest, "forwarding a request", "primary", id,
-		"err", cause)
+	if n, ok := c.Frontend.forwardWarnings.Allow(); ok {
+		c.Frontend.logger().Warn("forwarding a request", "primary", id, "err", cause,
+			"not_logged", n)
+	}
 	timeout, timedOut := errors.AsType[forwardingTimeout](context.Cause(ctx))
 	switch {
 	case errors.Is(cause, refusal.ErrTooLargeToForward):

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -172,6 +173,22 @@ func TestForwardingFails(t *testing.T) {
 	p.callOn(s, "POST", "/app/put", "x")
 	fixture.Equal(t, p.sendOn(s, "GET", "/app/get", ""),
 		"200", "reading after a failed write")
+}
+
+func TestFailedForwardsShareOneWarning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		p := newPair(t, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&log, nil)) })
+		p.fail = refusal.ErrNotSent
+		for range 10 {
+			p.sendInNewSession("POST", "/app/put", "x")
+		}
+		fixture.Equal(t, strings.Count(log.String(), "WARN"), 1, log.String())
+		time.Sleep(time.Minute)
+		p.sendInNewSession("POST", "/app/put", "x")
+		fixture.Equal(t, strings.Count(log.String(), "WARN"), 2, log.String())
+		fixture.Contains(t, log.String(), "not_logged=9")
+	})
 }
 
 // The primary applies no interface rules to a forwarded request, and does not redirect it.

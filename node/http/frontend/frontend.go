@@ -20,6 +20,7 @@ import (
 	"concordat/node/http/idempotency"
 	"concordat/node/http/server"
 	"concordat/node/metrics"
+	"concordat/node/outputs"
 )
 
 // Actor is one family of endpoints, named by the first segment of a path.
@@ -103,7 +104,8 @@ type Frontend struct {
 	rules   map[string]*compiledRules
 	clients keys.Memo[*server.Learned] // clients of forwarded requests, by certificate
 
-	exceptions routeCounters
+	exceptions      routeCounters
+	forwardWarnings outputs.LineLimiter
 
 	mailboxes mailboxWatch
 	pollSlots chan struct{} // one for each waiting reader of events that runs

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // dialFrom connects to the server from another loopback address, as another client.
@@ -289,6 +291,29 @@ func TestStreamedBodies(t *testing.T) {
 		if err == nil {
 			t.Errorf("%s: the connection gave a whole answer of %d bytes", target, len(a.body))
 		}
+	}
+}
+
+func TestRepeatedFailuresOfResponsesShareOneLine(t *testing.T) {
+	var log strings.Builder
+	s := NewServer(Config{
+		Log: slog.New(slog.NewTextHandler(&log, nil)),
+		Handler: func(ctx context.Context, sess *Session, req *Request, resp *Response) {
+			if streamHandler(ctx, sess, req, resp); req.Target == "/invalid" {
+				resp.Set("x-a", "1\r\n")
+			}
+		},
+	})
+	s.SetNodeCertificate(new(pki.Host(t, "node", nil).TLS()))
+	addr := listenOn(t, s, nodeInterface())
+	for range 3 {
+		_, err := send(t, addr, "GET /fails HTTP/1.1\r\n\r\n").tryRead(false)
+		fixture.Fails(t, err, fixture.AnyError)
+		send(t, addr, "GET /invalid HTTP/1.1\r\n\r\n").readResponse(false)
+	}
+	s.Close() // it waits for the connections, which write the log
+	for _, line := range []string{"a response broke off", "an invalid response"} {
+		fixture.Equal(t, strings.Count(log.String(), line), 1, log.String())
 	}
 }
 

@@ -210,7 +210,7 @@ func (c *conn) drainDeferred() error {
 // writeResponse appends a finished response to the output.
 func (c *conn) writeResponse(resp *Response, a requestTraits) error {
 	defer resp.releaseLease()
-	c.replaceInvalidResponse(resp)
+	c.srv.replaceInvalidResponse(resp, c.iface)
 	resp.setNodeHeaders(a.attempt)
 	if p := c.iface.CORS; p != nil {
 		p.addHeaders(a.corsOrigin, resp)
@@ -249,10 +249,12 @@ func (c *conn) writeBody(resp *Response) error {
 }
 
 // replaceInvalidResponse replaces a response that must not be sent.
-func (c *conn) replaceInvalidResponse(resp *Response) {
+func (s *Server) replaceInvalidResponse(resp *Response, iface *Interface) {
 	if err := resp.Check(); err != nil {
-		c.srv.logger().Error("handler made an invalid response",
-			"interface", c.iface.Name, "err", err)
+		if n, ok := s.invalidResponses.Allow(); ok {
+			s.logger().Error("handler made an invalid response", "interface", iface.Name,
+				"err", err, "not_logged", n)
+		}
 		setODataError(resp, 500, "InternalError", err.Error())
 	}
 }

@@ -129,11 +129,7 @@ func (h *http2Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			later(&resp)
 			sess.Back() // the library knows whether the client is still there
 		}
-		if err := resp.Check(); err != nil {
-			h.srv.logger().Error("handler made an invalid response",
-				"interface", iface.Name, "err", err)
-			setODataError(&resp, 500, "InternalError", err.Error())
-		}
+		h.srv.replaceInvalidResponse(&resp, iface)
 	}
 	resp.setNodeHeaders(attempt)
 	if p := iface.CORS; p != nil {

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"concordat/node/outputs"
 )
 
 // Authority says which certificate an interface presents.
@@ -74,8 +76,7 @@ type Interface struct {
 	counters        errorCounters
 	slots           *slotPool // since Serve
 	evictionTimeout time.Duration
-	// when the log last said that the interface is full, in Unix seconds
-	lastFullWarning atomic.Int64
+	fullWarnings    outputs.LineLimiter
 }
 
 // initSlotPool prepares the interface for sessions. An interface may listen at several addresses.
@@ -187,12 +188,6 @@ const (
 // errorCounters of one interface; every field is written by connection goroutines.
 type errorCounters struct {
 	parsing, headerTooLarge, bodyTooLarge, refused atomic.Int64
-}
-
-// shouldWarnFull limits the log's warning that the interface is full to one a minute.
-func (i *Interface) shouldWarnFull(now time.Time) bool {
-	last := i.lastFullWarning.Load()
-	return now.Unix()-last >= 60 && i.lastFullWarning.CompareAndSwap(last, now.Unix())
 }
 
 // InterfaceMetrics are the metrics of one interface in GET /node/metrics, with CCF's names.

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"concordat/node/outputs"
 )
 
 // Config has what a Server needs beside its interfaces.
@@ -36,6 +38,8 @@ type Server struct {
 	certs             serverCerts
 	notices           sync.Map // path → func() []byte
 	streamIdleTimeout time.Duration
+
+	brokenResponses, invalidResponses outputs.LineLimiter
 
 	mu struct {
 		sync.Mutex
@@ -141,8 +145,10 @@ func (s *Server) admitConn(nc net.Conn, iface *Interface, base *tls.Config) {
 		cancel()
 		return nc.Close()
 	})
-	if evicted > 0 && iface.shouldWarnFull(time.Now()) {
-		s.logger().Warn("the interface is full: sessions that wait for their clients make room for new ones", "interface", iface.Name)
+	if evicted > 0 {
+		if _, ok := iface.fullWarnings.Allow(); ok {
+			s.logger().Warn("the interface is full: sessions that wait for their clients make room for new ones", "interface", iface.Name)
+		}
 	}
 	if slot == nil || overCap {
 		iface.counters.refused.Add(1)

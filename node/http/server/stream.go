@@ -23,7 +23,10 @@ func (c *conn) streamBody(resp *Response) error {
 		err = errShortBody
 	}
 	if err != nil && w.connErr == nil { // otherwise the client is gone
-		c.srv.logger().Warn("a response broke off", "interface", c.iface.Name, "err", err)
+		if n, ok := c.srv.brokenResponses.Allow(); ok {
+			c.srv.logger().Warn("a response broke off", "interface", c.iface.Name, "err", err,
+				"not_logged", n)
+		}
 		_ = c.flushOutput() // earlier responses; the connection ends either way
 	}
 	return err
