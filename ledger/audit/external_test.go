@@ -10,6 +10,7 @@ import (
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/snapshotfile"
 )
 
 // TestSnapshotsThatOnlyTheTailVouchesFor: somebody who can write to the folder appends an entry to
@@ -19,7 +20,7 @@ func TestSnapshotsThatOnlyTheTailVouchesFor(t *testing.T) {
 	f.addDataEntry()
 	f.sign(nil)
 	leaf := f.leaves[f.id.Seqno]
-	file := fixture.Must(snapshot.Seal(&snapshot.State{
+	file := fixture.Must(snapshotfile.Seal(&snapshot.State{
 		Seqno: f.id.Seqno, Leaf: leaf, Views: []ledger.Seqno{1, 1},
 		Maps: []snapshot.Map{{
 			Name: "public:records", Version: 2,

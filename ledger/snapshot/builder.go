@@ -224,12 +224,3 @@ func (b *Builder) encrypt(f frame, stream *secret.Stream, public, private func([
 		}
 	})
 }
-
-// Seal is Finish for an entry that fits in memory.
-func (b *Builder) Seal(key *secret.Secret) ([]byte, error) {
-	var entry bytes.Buffer
-	if _, err := b.Finish(&entry, key); err != nil {
-		return nil, err
-	}
-	return entry.Bytes(), nil
-}

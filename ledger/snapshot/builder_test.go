@@ -47,7 +47,7 @@ func builderOf(runSize int, maps ...Map) *Builder {
 
 // sealWhole makes the entry for builderOf in one piece, with the standard library's AES-GCM.
 func sealWhole(key *secret.Secret, public []Map, private []byte) []byte {
-	domain := AppendPublic(nil,
+	domain := appendPublic(nil,
 		&State{Seqno: 9, Leaf: ledger.Digest{1}, Views: []ledger.Seqno{1}, Maps: public})
 	iv := []byte{9, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0x80}
 	sealed := key.Seal(nil, iv, private, domain)
@@ -80,7 +80,7 @@ func TestTheEntryDoesNotDependOnTheNumberOfRuns(t *testing.T) {
 	if ties == 0 {
 		t.Error("no two keys have one hash: the test shows nothing about them")
 	}
-	want := sealWhole(key, sorted[:2], AppendMaps(nil, sorted[2:]))
+	want := sealWhole(key, sorted[:2], appendMaps(nil, sorted[2:]))
 	for _, runSize := range []int{defaultRunSize, 1 << 20, 10_000} {
 		var got bytes.Buffer
 		digest, err := builderOf(runSize, maps...).Finish(&got, key)
@@ -95,7 +95,7 @@ func TestABuilderRefusesAWrongOrder(t *testing.T) {
 		"came after a private one": {{Name: "m"}, {Name: "public:m"}},
 		"out of order":             {{Name: "m", Items: []Item{{Key: []byte{2}}, {Key: []byte{1}}}}},
 	} {
-		fixture.Fails(t, fixture.Err(builderOf(100, maps...).Seal(zeroSecret(t))), want)
+		fixture.Fails(t, fixture.Err(builderOf(100, maps...).seal(zeroSecret(t))), want)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"concordat/ledger/snapshot"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/ccf7"
+	"concordat/tests/fixture/snapshotfile"
 )
 
 // A snapshot of CCF 7 has a COSE receipt, and evidence that cannot be written again. A client with
@@ -22,7 +23,7 @@ func TestSnapshotsOfReleasedCCF7(t *testing.T) {
 	name, _ := snapshot.ParseName(filepath.Base(path))
 	made := fixture.Must(snapshot.Parse(fixture.File(t, path)))(t)
 	own := fixture.Must(secret.Generate(rand.Reader))(t)
-	entry := fixture.Must(snapshot.Seal(&made.State, nil, own))(t)
+	entry := fixture.Must(snapshotfile.Seal(&made.State, nil, own))(t)
 	claimed := snapshot.Name{Seqno: name.Seqno, Evidence: service.Last.Seqno + 1, Committed: true}
 	proof := service.Register(fixture.Must(snapshot.Parse(entry))(t).Digest())
 	forged := fixture.Must(snapshot.Parse(slices.Concat(entry, proof)))(t)

@@ -33,8 +33,8 @@ func TestAFileThatChangesIsNoticed(t *testing.T) {
 	key := zeroSecret(t)
 	public, private := inHashOrder(randomMap("public:m", 600, 4000)),
 		inHashOrder(randomMap("m", 601, 4000))
-	good := sealWhole(key, public, AppendMaps(nil, private))
-	other := AppendMaps(nil, private)
+	good := sealWhole(key, public, appendMaps(nil, private))
+	other := appendMaps(nil, private)
 	other[len(other)-100] ^= 1
 	flipped := bytes.Clone(good)
 	flipped[len(flipped)-1] ^= 1
@@ -78,7 +78,7 @@ func TestAFileThatChangesIsNoticed(t *testing.T) {
 func TestTheTagComesBeforeThePlaintext(t *testing.T) {
 	key := zeroSecret(t)
 	other := fixture.Must(secret.FromBytes(bytes.Repeat([]byte{1}, secret.Size)))(t)
-	good := AppendMaps(nil, []Map{randomMap("a", 1, 9), randomMap("b", 1, 9)})
+	good := appendMaps(nil, []Map{randomMap("a", 1, 9), randomMap("b", 1, 9)})
 	for name, plain := range map[string][]byte{
 		"cut short": good[:len(good)-1], "out of order": slices.Concat(good, good),
 	} {

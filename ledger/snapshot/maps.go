@@ -24,19 +24,6 @@ func itemSize(key, value int) uint64 {
 	return 3*wordSize + uint64(key+paddingSize(key)) + uint64(value+paddingSize(value))
 }
 
-// AppendMap writes one map. Items must be in the order of Sort.
-func AppendMap(dst []byte, m *Map) []byte {
-	var size uint64
-	for _, item := range m.Items {
-		size += itemSize(len(item.Key), len(item.Value))
-	}
-	dst = appendMapHead(dst, m.Name, m.Version, size)
-	for _, item := range m.Items {
-		dst = appendItem(dst, item.Key, item.Value, item.Version)
-	}
-	return dst
-}
-
 func appendMapHead(dst []byte, name string, version ledger.Seqno, itemsSize uint64) []byte {
 	dst = binary.LittleEndian.AppendUint64(appendSized(dst, []byte(name)), version)
 	return binary.LittleEndian.AppendUint64(dst, itemsSize)
@@ -50,11 +37,6 @@ func appendItem(dst, key, value []byte, version ledger.Seqno) []byte {
 	return append(append(dst, value...), zeros[:paddingSize(len(value))]...)
 }
 
-// AppendPublic writes the public domain of a snapshot.
-func AppendPublic(dst []byte, s *State) []byte {
-	return AppendMaps(appendHead(dst, s), s.Maps)
-}
-
 // appendHead writes the bytes before the maps.
 func appendHead(dst []byte, s *State) []byte {
 	dst = append(dst, byte(ledger.TypeSnapshot))
@@ -64,14 +46,6 @@ func appendHead(dst []byte, s *State) []byte {
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(len(s.Views)*wordSize))
 	for _, v := range s.Views {
 		dst = binary.LittleEndian.AppendUint64(dst, v)
-	}
-	return dst
-}
-
-// AppendMaps writes the maps of one domain, which must be in ascending order of name.
-func AppendMaps(dst []byte, maps []Map) []byte {
-	for i := range maps {
-		dst = AppendMap(dst, &maps[i])
 	}
 	return dst
 }

@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 
@@ -73,10 +72,7 @@ func TestRecordedSnapshotsVerifyAndAreRebuilt(t *testing.T) {
 		if _, err := openInParts(t, file, other); !errors.Is(err, secret.ErrOpen) {
 			t.Errorf("%s with another secret: %v", file, err)
 		}
-		for _, m := range append(slices.Clone(s.Maps), private...) {
-			Sort(m.Items)
-		}
-		again, err := Seal(&s.State, private, key)
+		again, err := sealState(&s.State, private, key)
 		if err != nil || !bytes.Equal(again, s.Entry) {
 			t.Errorf("%s: rebuilt differently: %v", file, err)
 		}
@@ -216,7 +212,7 @@ func TestEmptyMapsAndTombstones(t *testing.T) {
 	}
 	dead := m
 	dead.Items = []Item{{Key: []byte("gone"), Version: 1 << 63}, m.Items[0]}
-	got, err := parseMaps(AppendMaps(nil, []Map{{Name: "public:a"}, dead}))
+	got, err := parseMaps(appendMaps(nil, []Map{{Name: "public:a"}, dead}))
 	if err != nil || len(got) != 2 || len(got[0].Items) != 0 || len(got[1].Items) != 1 ||
 		string(got[1].Items[0].Value) != "v" {
 		t.Fatalf("%+v %v", got, err)
@@ -233,7 +229,7 @@ func FuzzParse(f *testing.F) {
 			}},
 		}},
 	}
-	b := fixture.Must(Seal(&s, nil, key))(f)
+	b := fixture.Must(sealState(&s, nil, key))(f)
 	f.Add(b)
 	f.Add(append(b, "{}"...))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -241,7 +237,7 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again, err := parseMaps(AppendMaps(nil, s.Maps))
+		again, err := parseMaps(appendMaps(nil, s.Maps))
 		if err != nil || !reflect.DeepEqual(again, s.Maps) {
 			t.Fatalf("does not survive re-encoding: %v", err)
 		}
@@ -266,7 +262,7 @@ func TestManyMapsRoundTrip(t *testing.T) {
 	for i := range users {
 		b.BeginMap(fmt.Sprintf("records of %08d", i), 3)
 	}
-	raw := fixture.Must(b.Seal(key))(t)
+	raw := fixture.Must(b.seal(key))(t)
 	s := fixture.Must(Parse(raw))(t)
 	if maps, err := s.PrivateMaps(key); err != nil || len(maps) != users {
 		t.Errorf("%d maps, %v", len(maps), err)

@@ -7,30 +7,10 @@ import (
 	"errors"
 	"math/bits"
 	"slices"
-
-	"concordat/ledger/secret"
 )
 
 // ErrTooLarge means that the entry would be above MaxEntry, or above Builder.LimitSize.
 var ErrTooLarge = errors.New("the state does not fit a snapshot")
-
-// Seal writes the entry of a snapshot: public state in the clear, private maps under the ledger
-// secret valid at s.Seqno. Under one secret a seqno must always be sealed with the same content,
-// because the IV is made of it.
-func Seal(s *State, private []Map, key *secret.Secret) ([]byte, error) {
-	b := NewBuilder(s.Seqno, s.Leaf, s.Views)
-	for _, maps := range [][]Map{s.Maps, private} {
-		for i := range maps {
-			b.BeginMap(maps[i].Name, maps[i].Version)
-			items := slices.Clone(maps[i].Items)
-			slices.SortFunc(items, func(a, b Item) int { return bytes.Compare(a.Key, b.Key) })
-			for _, item := range items {
-				b.Add(item.Key, item.Value, item.Version)
-			}
-		}
-	}
-	return b.Seal(key)
-}
 
 // Sort puts items into CCF's order: by the low 32 bits of SipHash-2-4 of the key, which is the
 // order of its hash trie.

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 
@@ -25,10 +24,7 @@ const (
 	pastName   = 0x02 // sorts right after all keys of the map
 )
 
-var (
-	errKey   = errors.New("not a key of the state store")
-	errValue = errors.New("not a value of the state store")
-)
+var errValue = errors.New("not a value of the state store")
 
 func appendName(dst []byte, name string, end byte) []byte {
 	dst = append(dst, tagEntry)
@@ -42,31 +38,6 @@ func appendName(dst []byte, name string, end byte) []byte {
 
 func appendEntryKey(dst []byte, name string, key []byte) []byte {
 	return append(appendName(dst, name, endOfName), key...)
-}
-
-// parseEntryKey does the inverse of appendEntryKey. The returned key is a part of b.
-func parseEntryKey(b []byte) (name string, key []byte, err error) {
-	if len(b) == 0 || b[0] != tagEntry {
-		return "", nil, errKey
-	}
-	var n []byte
-	for b = b[1:]; ; {
-		i := bytes.IndexByte(b, escape)
-		if i < 0 || i+1 == len(b) {
-			return "", nil, errKey
-		}
-		n = append(n, b[:i]...)
-		mark := b[i+1]
-		b = b[i+2:]
-		switch mark {
-		case endOfName:
-			return string(n), b, nil
-		case escapedNul:
-			n = append(n, escape)
-		default:
-			return "", nil, errKey
-		}
-	}
 }
 
 func appendMapKey(dst []byte, name string) []byte {

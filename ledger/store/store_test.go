@@ -214,6 +214,33 @@ func TestSpillUnderLoad(t *testing.T) {
 	}
 }
 
+var errKey = errors.New("not a key of the state store")
+
+// parseEntryKey does the inverse of appendEntryKey. The returned key is a part of b.
+func parseEntryKey(b []byte) (name string, key []byte, err error) {
+	if len(b) == 0 || b[0] != tagEntry {
+		return "", nil, errKey
+	}
+	var n []byte
+	for b = b[1:]; ; {
+		i := bytes.IndexByte(b, escape)
+		if i < 0 || i+1 == len(b) {
+			return "", nil, errKey
+		}
+		n = append(n, b[:i]...)
+		mark := b[i+1]
+		b = b[i+2:]
+		switch mark {
+		case endOfName:
+			return string(n), b, nil
+		case escapedNul:
+			n = append(n, escape)
+		default:
+			return "", nil, errKey
+		}
+	}
+}
+
 func FuzzEntryKey(f *testing.F) {
 	for _, name := range []string{
 		"", "m", "\x00", "public:ccf.gov.nodes.info", "a\x00\xffb", "\x00\x01",
@@ -257,13 +284,6 @@ func TestMalformedRows(t *testing.T) {
 	for _, n := range []int{0, 15, 17} {
 		if _, err := parseMapRow(make([]byte, n)); err == nil {
 			t.Errorf("a map row of %d bytes", n)
-		}
-	}
-	for _, bad := range []string{
-		"", "m", "r", "rname", "rname\x00", "rname\x00\x02", "xname\x00\x01",
-	} {
-		if _, _, err := parseEntryKey([]byte(bad)); err == nil {
-			t.Errorf("%q is a key", bad)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
 	"concordat/ledger/store"
+	"concordat/tests/fixture/snapshotfile"
 )
 
 // Writes the entry of a large state, from the sealed files that nodes use. Keys have 8 bytes and
@@ -55,7 +56,7 @@ func BenchmarkSnapshot(b *testing.B) {
 					b.Fatal(err)
 				}
 				tx.Release()
-				if _, err := out.Seal(key); err != nil {
+				if _, err := snapshotfile.Finish(out, key); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -21,6 +21,7 @@ import (
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/snapshotfile"
 )
 
 // recorded is a recorded snapshot of CCF, with all certificates that its service ever had.
@@ -93,7 +94,7 @@ func sealed(t *testing.T, state *kv.Store, l *Loaded, key *secret.Secret) []byte
 	defer tx.Release()
 	b := snapshot.NewBuilder(l.Origin.Last.Seqno, l.Origin.LastLeaf, l.Origin.Views)
 	fixture.Check(t, Collect(context.Background(), tx, b))
-	return fixture.Must(b.Seal(key))(t)
+	return fixture.Must(snapshotfile.Finish(b, key))(t)
 }
 
 type chainSecrets struct{ *secret.Chain }
@@ -208,7 +209,7 @@ func TestPartsOfASnapshotMustFit(t *testing.T) {
 	} {
 		l := fixture.Must(Load(file, 0))(t)
 		change(&l.Snapshot.State)
-		b, err := snapshot.Seal(&l.Snapshot.State, nil, key)
+		b, err := snapshotfile.Seal(&l.Snapshot.State, nil, key)
 		fixture.Check(t, err)
 		_, err = Load(fixture.Save(t, filepath.Base(file), b), 0)
 		if name == "" && err == nil {

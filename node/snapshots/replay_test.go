@@ -13,6 +13,7 @@ import (
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/snapshotfile"
 )
 
 // Replays each recorded ledger, and makes a snapshot wherever CCF made one. The entries must have
@@ -83,7 +84,7 @@ func replay(t *testing.T, service string, at map[ledger.Seqno][]byte) map[ledger
 		fixture.Check(t, Collect(context.Background(), tx, builders[seqno]))
 		tx.Release()
 		key, _ := chain.At(seqno)
-		if got[seqno], err = builders[seqno].Seal(key); err != nil {
+		if got[seqno], err = snapshotfile.Finish(builders[seqno], key); err != nil {
 			t.Fatal(err)
 		}
 	}

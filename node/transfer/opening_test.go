@@ -13,6 +13,7 @@ import (
 	"concordat/ledger/snapshot"
 	"concordat/node/snapshots"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/snapshotfile"
 )
 
 // The newest rekey may have come after this node was trusted. The snapshot says at which seqno. But
@@ -76,7 +77,7 @@ func TestASnapshotDoesNotBringItsOwnSecret(t *testing.T) {
 				Items: []snapshot.Item{{Key: w.Key, Value: w.Value, Version: c.where}},
 			}}
 		}
-		p := fixture.Must(snapshot.Parse(fixture.Must(snapshot.Seal(s, nil, c.sealed))(t)))(t)
+		p := fixture.Must(snapshot.Parse(fixture.Must(snapshotfile.Seal(s, nil, c.sealed))(t)))(t)
 		o := snapshots.SecretResolver{
 			Known: known, Table: tables.EncryptedSecretsTable,
 			Announced: (&governance.Rekeys{

@@ -23,6 +23,7 @@ import (
 	"concordat/ledger/share"
 	"concordat/ledger/snapshot"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/snapshotfile"
 )
 
 // exampleService is the small service in the examples of the specification. It is made of
@@ -315,7 +316,7 @@ func (w *exampleService) snapshotExample() string {
 		Seqno: 5, Leaf: sha256.Sum256([]byte("leaf 5")), Views: []ledger.Seqno{1, 1},
 		Maps: []snapshot.Map{{Name: "public:notes", Version: 3, Items: items}},
 	}
-	entry := fixture.Must(snapshot.Seal(&s, nil, w.secret))(w)
+	entry := fixture.Must(snapshotfile.Seal(&s, nil, w.secret))(w)
 	digest := fixture.Must(snapshot.Parse(entry))(w).Digest()
 	parts := []part{
 		{8, "header"}, {16, "tag"}, {8, "nonce: seqno 5,"}, {4, "view 0, highest bit"}, {8, "P"}, {1, "type 1"}, {8, "seqno 5"}, {8, ""}, {8 + 32, "leaf 5, made up here"}, {8 + 16, "views 1 and 2 begin at 1"},

@@ -22,6 +22,7 @@ import (
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/snapshotfile"
 )
 
 // update makes new vectors. Keys and signatures are random, so all of them change.
@@ -408,7 +409,7 @@ func TestSnapshotVectors(t *testing.T) {
 	}
 	key := fixture.Must(secret.FromBytes(unhex(t, f.Secret)))(t)
 	private := fixture.Must(s.PrivateMaps(key))(t)
-	again, err := snapshot.Seal(&s.State, private, key)
+	again, err := snapshotfile.Seal(&s.State, private, key)
 	if err != nil || !bytes.Equal(again, s.Entry) {
 		t.Errorf("written again differently: %v", err)
 	}
@@ -427,7 +428,7 @@ func makeSnapshot(t *testing.T) snapshotFile {
 		Views: []ledger.Seqno{1, 1, 4}, Maps: []snapshot.Map{
 			{Name: "public:accounts", Version: 5, Items: items}, {Name: "public:emptied", Version: 3}, {Name: "public:never written"},
 		}}
-	entry, err := snapshot.Seal(&state, []snapshot.Map{{
+	entry, err := snapshotfile.Seal(&state, []snapshot.Map{{
 		Name: "records", Version: 4, Items: items[:1],
 	}}, s)
 	c.check(err)

@@ -17,6 +17,7 @@ import (
 	"concordat/ledger/snapshot"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/recovered"
+	"concordat/tests/fixture/snapshotfile"
 )
 
 func buildTree(leaves ...ledger.Digest) merkle.Frontier {
@@ -282,7 +283,7 @@ func (w *recordedService) snapshot(name string) object {
 	for i := range all {
 		snapshot.Sort(all[i].Items)
 	}
-	rebuilt, err := snapshot.Seal(&s.State, private, key)
+	rebuilt, err := snapshotfile.Seal(&s.State, private, key)
 	exact := err == nil && bytes.Equal(rebuilt, s.Entry)
 	at := w.entries[s.Seqno-1]
 	parsed, _ := snapshot.ParseName(filepath.Base(name))

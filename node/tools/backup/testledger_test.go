@@ -19,6 +19,7 @@ import (
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/snapshotfile"
 )
 
 // testLedger is a test ledger that is consistent in itself, by an unknown service. Each signature
@@ -145,7 +146,7 @@ func (w *testLedger) snapshot(content string) (name snapshot.Name, digest ledger
 	file []byte) {
 	w.Helper()
 	name = snapshot.Name{Seqno: w.id.Seqno, Evidence: w.id.Seqno + 1, Committed: true}
-	sealed := fixture.Must(snapshot.Seal(&snapshot.State{
+	sealed := fixture.Must(snapshotfile.Seal(&snapshot.State{
 		Seqno: name.Seqno, Views: []ledger.Seqno{1, 1},
 		Maps: []snapshot.Map{{
 			Name: "public:records", Version: 1,

@@ -14,6 +14,7 @@ import (
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/snapshotfile"
 )
 
 // The cleanup reads a file that is larger than the node's memory to its end. Only then it finds
@@ -30,7 +31,7 @@ func TestCleanupReadsASnapshotLargerThanMemory(t *testing.T) {
 	fixture.Check(t, os.MkdirAll(dir, 0o755))
 	large := filepath.Join(t.TempDir(), "large")
 	key := fixture.Must(secret.FromBytes(make([]byte, secret.Size)))(t)
-	head := fixture.Must(snapshot.Seal(&snapshot.State{Seqno: 2000}, nil, key))(t)
+	head := fixture.Must(snapshotfile.Seal(&snapshot.State{Seqno: 2000}, nil, key))(t)
 	binary.LittleEndian.PutUint64(head, 1|(size-ledger.HeaderSize)<<16) // the zeros are private
 	fixture.Check(t, os.WriteFile(large, head, 0o644))
 	fixture.Check(t, os.Truncate(large, size))

@@ -18,11 +18,13 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/kv"
 	"concordat/ledger/receipt"
+	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
 	"concordat/node/snapshots"
 	"concordat/node/tools/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/notary"
+	"concordat/tests/fixture/snapshotfile"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/service"
 )
@@ -110,9 +112,9 @@ func (w *testService) verifySnapshot(file string, name snapshot.Name) {
 		}
 	}
 	want.Maps = notary.Maps(state)
-	fixture.SlicesEqual(w, snapshot.AppendPublic(nil, &want), snapshot.AppendPublic(nil, &s.State),
-		name,
-		"is not what the ledger says")
+	key := fixture.Must(secret.FromBytes(make([]byte, secret.Size)))(w)
+	fixture.SlicesEqual(w, fixture.Must(snapshotfile.Seal(&want, nil, key))(w),
+		fixture.Must(snapshotfile.Seal(&s.State, nil, key))(w), name, "is not what the ledger says")
 }
 
 // Snapshots are made when the service opens, by count and by vote. They are read as released

@@ -8,6 +8,7 @@ import (
 	"bytes"
 	"context"
 	"path/filepath"
+	"reflect"
 	"testing"
 
 	"concordat/ledger"
@@ -17,6 +18,7 @@ import (
 	"concordat/node/snapshots"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/recovered"
+	"concordat/tests/fixture/snapshotfile"
 	"concordat/tests/service"
 )
 
@@ -51,7 +53,7 @@ func TestSnapshotsOfRecordedServices(t *testing.T) {
 					tx := state.Begin()
 					fixture.Check(t, snapshots.Collect(context.Background(), tx, b))
 					tx.Release()
-					got := fixture.Must(b.Seal(key))(t)
+					got := fixture.Must(snapshotfile.Finish(b, key))(t)
 					if !bytes.Equal(got, s.Entry) {
 						t.Errorf("%s: the snapshot of the %s state differs: %s", name, what,
 							firstDifferingMap(t, got, s))
@@ -160,8 +162,7 @@ func firstDifferingMap(t *testing.T, got []byte, want *snapshot.Snapshot) string
 		have[m.Name] = m
 	}
 	for _, m := range want.Maps {
-		if o := have[m.Name]; !bytes.Equal(snapshot.AppendMap(nil, &o),
-			snapshot.AppendMap(nil, &m)) {
+		if !reflect.DeepEqual(have[m.Name], m) {
 			return m.Name
 		}
 	}

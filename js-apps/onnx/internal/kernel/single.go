@@ -82,9 +82,6 @@ func Sigmoid32(x float32) float32 { return one / (Exp32(-x) + one) }
 // gelu32 takes the five steps that exporters write for GELU, so that fusing them changes no bit.
 func gelu32(x float32) float32 { return x * (Erf32(x/sqrt2) + one) * half }
 
-// Log32 returns the natural logarithm of x.
-func Log32(x float32) float32 { return float32(Log64(float64(x))) }
-
 // Pow returns x to the power y.
 func Pow(x, y float32) float32 { return float32(Pow64(float64(x), float64(y))) }
 
@@ -118,7 +115,7 @@ func mapViaFloat64(dst, x []float32, f func(float64) float64) {
 	}
 }
 
-// Log applies Log32.
+// Log applies Log64, and rounds.
 func Log(dst, x []float32) { mapViaFloat64(dst, x, Log64) }
 
 // Sin applies Sin64, and rounds.

@@ -18,6 +18,7 @@ import (
 	"concordat/ledger/share"
 	"concordat/ledger/snapshot"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/snapshotfile"
 	"concordat/tests/service"
 )
 
@@ -53,7 +54,7 @@ func (s *Service) Forge(joining ...*Node) {
 	if s.ForgesShares {
 		s.forgeShares(forged.Maps, key)
 	}
-	f.file = fixture.Must(snapshot.Seal(forged, nil, key))(s)
+	f.file = fixture.Must(snapshotfile.Seal(forged, nil, key))(s)
 	digest := fixture.Must(snapshot.Parse(f.file))(s).Digest()
 	c := fixture.Must(live[0].Client())(s)
 	defer c.Close()
