@@ -201,6 +201,7 @@ func (r *Replica) runNotify() {
 		case <-r.wakeNotify:
 		}
 		r.notifying.Time(func() { notified = r.runCallbacks(notified) })
+		r.notified.Store(notified.Seqno)
 	}
 }
 
@@ -209,6 +210,7 @@ func (r *Replica) runNotify() {
 func (r *Replica) runCallbacks(notified ledger.TxID) ledger.TxID {
 	var dueSnapshots []SnapshotDue
 	var group *Group
+	to := r.Committed() // first, so that dueSnapshots has all up to there
 	r.withCore(func(c *core.Core) {
 		dueSnapshots, r.mu.dueSnapshots = r.mu.dueSnapshots, nil
 		if r.mu.groupChanged {
@@ -218,7 +220,7 @@ func (r *Replica) runCallbacks(notified ledger.TxID) ledger.TxID {
 	if group != nil && r.cfg.OnGroup != nil {
 		r.cfg.OnGroup(*group)
 	}
-	if to := r.Committed(); to.Seqno > notified.Seqno {
+	if to.Seqno > notified.Seqno {
 		notified = to
 		r.onCommit.Lock()
 		fs := r.onCommit.fs

@@ -59,8 +59,9 @@ type Replica struct {
 	congestedAppends atomic.Uint64
 
 	// state has the values that readers need without the lock.
-	state  atomic.Pointer[publishedState]
-	health atomic.Pointer[Health]
+	state    atomic.Pointer[publishedState]
+	health   atomic.Pointer[Health]
+	notified atomic.Uint64 // see Notified
 
 	// The work of the shell that can stall: a read of the ledger files, the callbacks of a commit,
 	// and an append that waits for memory.
@@ -350,6 +351,10 @@ func (r *Replica) BeginWithRoot(ctx context.Context) (*kv.Tx, ledger.Digest, err
 
 // Committed returns the last committed transaction; zero when there is none.
 func (r *Replica) Committed() ledger.TxID { return r.state.Load().committed }
+
+// Notified returns the commit point up to which all calls of OnCommit's functions and of
+// Config.OnSnapshotDue have returned. It can be behind Committed.
+func (r *Replica) Notified() ledger.Seqno { return r.notified.Load() }
 
 // Last returns the last sequenced transaction.
 func (r *Replica) Last() ledger.TxID { return r.cfg.Store.Head() }

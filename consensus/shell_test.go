@@ -299,6 +299,25 @@ func TestSyncModesAllCommit(t *testing.T) {
 	}
 }
 
+// A backup that saw the evidence of a snapshot before it got the state would fetch the snapshot.
+func TestNotifiedWaitsForDueSnapshots(t *testing.T) {
+	due, resume := make(chan ledger.TxID), make(chan struct{})
+	n := start(t, func(c *consensus.Config) {
+		c.OnSnapshotDue = func(d consensus.SnapshotDue) {
+			d.State.Release()
+			due <- d.ID
+			<-resume
+		}
+	})
+	fixture.Must(n.try("m", "k", "", consensus.SubmitOptions{ForceSnapshot: true}))(t)
+	at := <-due
+	evidence := n.put(t, "m", "k", "v")
+	n.wait(t, evidence)
+	fixture.Equal(t, n.Notified() < at.Seqno, true, "notified", n.Notified(), "due", at)
+	close(resume)
+	fixture.Eventually(t, "the evidence", func() bool { return n.Notified() >= evidence.Seqno })
+}
+
 func TestForcedChunkAndSnapshot(t *testing.T) {
 	due := make(chan ledger.TxID, 1)
 	n := start(t, func(c *consensus.Config) {

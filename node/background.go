@@ -42,7 +42,8 @@ func (n *Node) startBackgroundJobs() {
 			Interval: c.Snapshots.Interval.Duration, MinTx: c.Snapshots.MinTx,
 		},
 		WriteCopy: n.snapshots.WriteCopy, NewChooser: n.newSnapshotFetcher,
-		Now: n.opts.Now, Log: n.opts.Log,
+		ServiceStart: func() ledger.Seqno { return n.cluster.Members().ServiceStart },
+		Now:          n.opts.Now, Log: n.opts.Log,
 	}
 	if interval := c.Snapshots.Interval.Duration; interval > 0 {
 		every(min(interval, snapshotPollInterval), s.RequestIfDue)

@@ -13,6 +13,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
+	"concordat/ledger/snapshot"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
 	"concordat/node/snapshots"
@@ -111,6 +112,8 @@ type SnapshotList struct {
 type SnapshotInfo struct {
 	Name string `json:"name"`
 	Size int64  `json:"size"`
+	// Earlier means that an earlier service made it, before a recovery.
+	Earlier bool `json:"earlier,omitempty"`
 }
 
 // maxOffered is how many snapshots a node offers. An older one helps a node that cannot use the
@@ -131,8 +134,10 @@ func (s peerServer) handleSnapshotList(_ context.Context, _ *channel.Remote, _ p
 	response := SnapshotList{Begins: s.firstServed(), Snapshots: []SnapshotInfo{}}
 	for _, path := range paths {
 		if info, err := os.Stat(path); err == nil && len(response.Snapshots) < maxOffered {
-			response.Snapshots = append(response.Snapshots,
-				SnapshotInfo{filepath.Base(path), info.Size()})
+			name, _ := snapshot.ParseName(filepath.Base(path)) // Find has parsed it
+			response.Snapshots = append(response.Snapshots, SnapshotInfo{
+				filepath.Base(path), info.Size(), name.Seqno < s.Members().ServiceStart,
+			})
 		}
 	}
 	text, err := json.Marshal(response)

@@ -22,6 +22,8 @@ type Offer struct {
 	From string // the node that offers it, for Source
 	// Begins is the first entry of the ledger that this node can read.
 	Begins ledger.Seqno
+	// Earlier means that an earlier service made it. Nodes up to 0.5.0 do not say so.
+	Earlier bool
 }
 
 // Source asks the other nodes. A Chooser verifies what they send.
@@ -42,7 +44,8 @@ type Chooser struct {
 	// SpareDir, if set, holds a fetched snapshot while it is in use, if Dirs[0] cannot.
 	SpareDir string
 	FS       chunk.FS // for writing; nil: the operating system's
-	// Services are the certificates of the services that may have made a snapshot.
+	// Services are the certificates of the services that may have made a snapshot, the present one
+	// first. If that is the only one, no snapshot of an earlier service is fetched.
 	Services []*x509.Certificate
 	// LacksEarlier says that Services lacks those before a recovery, so that a snapshot in Dirs
 	// which none of them proves is no reason for a warning.
@@ -184,7 +187,7 @@ func (c *Chooser) usableOffers(offers []Offer, after, notAfter ledger.Seqno) (li
 	for _, o := range offers[:min(len(offers), maxOffers)] {
 		n, ok := snapshot.ParseName(o.Name)
 		if ok && n.Committed && n.String() == o.Name && n.Seqno > after && n.Seqno <= notAfter &&
-			o.Size > 0 && !c.rejected[o.displayName()] {
+			o.Size > 0 && !c.rejected[o.displayName()] && (!o.Earlier || len(c.Services) > 1) {
 			list = append(list, o)
 		}
 	}

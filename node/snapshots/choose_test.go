@@ -143,6 +143,23 @@ func TestASnapshotOfAnEarlierServiceIsNoWarning(t *testing.T) {
 	fixture.Equal(t, strings.Count(log.String(), "WARN"), 1, "the damaged one warns", log)
 }
 
+func TestSnapshotsOfEarlierServicesAreFetchedOnlyWithTheirCertificate(t *testing.T) {
+	c, o, log := trio(t)
+	o.offers = func(list []Offer) ([]Offer, error) {
+		for i := range list {
+			list[i].Earlier = true
+		}
+		return list, nil
+	}
+	previous := c.Services[0]
+	c.Services = []*x509.Certificate{certAt(t,
+		fixture.Dir(t, "ccf-services", "solo_js", "common", "service_cert.pem"))}
+	fixture.Equal(t, seqnoOf(c.Choose(t.Context(), math.MaxUint64)), 0, "chosen")
+	fixture.Equal(t, len(o.sent), 0, "fetches", log)
+	c.Services = append(c.Services, previous)
+	fixture.Equal(t, seqnoOf(c.Choose(t.Context(), math.MaxUint64)), 115, "chosen in a recovery")
+}
+
 // Each kind of unusable snapshot leads to one warning.
 func TestUnusableSnapshots(t *testing.T) {
 	c, o, log := trio(t)

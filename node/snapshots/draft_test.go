@@ -222,3 +222,18 @@ func TestABackupFetchesOnlyWhatItCannotWrite(t *testing.T) {
 		fixture.Equal(t, len(source.sent), fetches, failure)
 	}
 }
+
+// After a recovery, the newest evidence is at first that of the earlier service.
+func TestABackupFetchesNoCopyOfAnEarlierService(t *testing.T) {
+	c, source, _ := trio(t)
+	l := newGrowingLedger(t)
+	l.backup = true
+	l.proveSnapshot(70)
+	l.committed = l.state.Head()
+	s := l.scheduler()
+	s.ServiceStart = func() ledger.Seqno { return 80 }
+	s.NewChooser = func() *Chooser { return c }
+	s.WriteCopy = func(context.Context, snapshot.Evidence, ledger.TxID) error { return errNoDraft }
+	s.CopyNewest(t.Context())
+	fixture.Equal(t, source.asked, 0, "questions to other nodes")
+}

@@ -25,7 +25,7 @@ type growingLedger struct {
 func newGrowingLedger(t *testing.T) *growingLedger { return &growingLedger{service: newService(t)} }
 
 func (l *growingLedger) CanReplicate() bool                      { return !l.backup }
-func (l *growingLedger) Committed() ledger.TxID                  { return l.committed }
+func (l *growingLedger) Notified() ledger.Seqno                  { return l.committed.Seqno }
 func (l *growingLedger) ViewAt(ledger.Seqno) (ledger.View, bool) { return 2, true }
 
 func (l *growingLedger) Last() ledger.TxID { return ledger.TxID{Seqno: l.last} }
@@ -41,7 +41,8 @@ func (l *growingLedger) proveSnapshot(at ledger.Seqno) {
 func (l *growingLedger) scheduler() *Scheduler {
 	return &Scheduler{
 		Ledger: l, Files: l.files, ByGrowth: true, Now: time.Now,
-		HasCapacity: func() bool { return true }, Log: slog.New(slog.DiscardHandler),
+		ServiceStart: func() ledger.Seqno { return 1 },
+		HasCapacity:  func() bool { return true }, Log: slog.New(slog.DiscardHandler),
 		Submit: func(tx *kv.Tx) (ledger.TxID, error) {
 			tx.Release()
 			l.requests++

@@ -16,7 +16,8 @@ import (
 // SchedulerLedger is consensus as a Scheduler needs it.
 type SchedulerLedger interface {
 	CanReplicate() bool
-	Committed() ledger.TxID
+	// Notified returns the commit point up to which the Maker has got each Due.
+	Notified() ledger.Seqno
 	Last() ledger.TxID
 	Begin() *kv.Tx
 	ViewAt(ledger.Seqno) (ledger.View, bool)
@@ -37,6 +38,8 @@ type Scheduler struct {
 	Timer    IntervalTimer
 	// WriteCopy is Maker.WriteCopy.
 	WriteCopy func(context.Context, snapshot.Evidence, ledger.TxID) error
+	// ServiceStart returns the entry with which the present service begins.
+	ServiceStart func() ledger.Seqno
 	// NewChooser returns the Chooser that fetches snapshots from other nodes.
 	NewChooser func() *Chooser
 	Now        func() time.Time
@@ -129,7 +132,7 @@ func (s *Scheduler) CopyNewest(ctx context.Context) {
 // writeNewest writes the newest snapshot from this node's state, if there is a new one. It returns
 // the seqno of one that must be fetched instead, or else 0.
 func (s *Scheduler) writeNewest(ctx context.Context) (missing ledger.Seqno, written bool) {
-	committed := s.Ledger.Committed().Seqno // first, or an election could replace the evidence
+	committed := s.Ledger.Notified() // first, or an election could replace the evidence
 	e, at := s.newestEvidence()
 	if e.Version <= s.lastAttempted || at > committed {
 		return 0, false
@@ -145,6 +148,9 @@ func (s *Scheduler) writeNewest(ctx context.Context) (missing ledger.Seqno, writ
 			"seqno", e.Version, "err", err)
 	}
 	if s.Ledger.CanReplicate() { // it has made the snapshot, or makes the next one
+		return 0, false
+	}
+	if e.Version < s.ServiceStart() { // the present service's certificate cannot verify it
 		return 0, false
 	}
 	return e.Version, false

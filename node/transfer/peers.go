@@ -281,8 +281,9 @@ func (o *PeerSource) Offers(ctx context.Context,
 type offersResponse struct {
 	Begins    ledger.Seqno `json:"begins"` // the first entry it can read
 	Snapshots []struct {
-		Name string `json:"name"`
-		Size int64  `json:"size"`
+		Name    string `json:"name"`
+		Size    int64  `json:"size"`
+		Earlier bool   `json:"earlier"`
 	} `json:"snapshots"`
 }
 
@@ -309,6 +310,7 @@ func (o *PeerSource) fetchOffers(ctx context.Context, a peer.Address,
 	for i, s := range response.Snapshots {
 		list[i] = snapshots.Offer{
 			Name: s.Name, Size: s.Size, From: a.Address, Begins: response.Begins,
+			Earlier: s.Earlier,
 		}
 	}
 	return list, nil

@@ -71,9 +71,9 @@ type List struct {
 	byRaft  map[uint64]*Member
 	// Since is the seqno of the newest write to the row of a voting node, the same on all nodes.
 	Since ledger.Seqno
-	// serviceStart is the entry with which the current service begins, 0 if the state does not
+	// ServiceStart is the entry with which the current service begins, 0 if the state does not
 	// tell.
-	serviceStart ledger.Seqno
+	ServiceStart ledger.Seqno
 }
 
 // ByID finds a node.
@@ -98,7 +98,7 @@ func (l *List) Peers(self string) []*Member {
 	for i := range l.Members {
 		m := &l.Members[i]
 		if m.ID != self && m.Address != "" &&
-			(m.Row.Status == tables.NodeTrusted || m.Retiring() && m.Written > l.serviceStart) {
+			(m.Row.Status == tables.NodeTrusted || m.Retiring() && m.Written > l.ServiceStart) {
 			peers = append(peers, m)
 		}
 	}
@@ -158,7 +158,7 @@ func readServiceStart(tx *kv.Tx) ledger.Seqno {
 func readNodeList(tx *kv.Tx) *List {
 	l := &List{
 		byID: map[string]*Member{}, byRaft: map[uint64]*Member{},
-		serviceStart: readServiceStart(tx),
+		ServiceStart: readServiceStart(tx),
 	}
 	table := tx.Map(tables.NodesInfo)
 	tables.Bytes{Name: tables.NodesInfo}.Each(tx, func(id string, value []byte) bool {

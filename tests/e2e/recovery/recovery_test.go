@@ -3,11 +3,13 @@
 package recovery
 
 import (
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"concordat/node/snapshots"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 )
@@ -135,6 +137,25 @@ func TestFromASnapshot(t *testing.T) {
 	s.CheckLatestValues(n)
 	s.WriteValues(n, 4)
 	verifyReceiptsAndAudit(s, t, n)
+}
+
+// Only a node that joins during a recovery can verify the snapshots of the service before it.
+func TestNoSnapshotIsFetchedInVainAfterARecovery(t *testing.T) {
+	s := newConsortium(t, 1, "")
+	first := openService(s, 1)
+	first.WaitLog("snapshot written")
+	s.KillAll()
+	n := s.Recover(first.Files())
+	during := s.Add(n, drill.NodeFiles{})
+	fixture.Contains(t, during.Log(), "starting from a snapshot")
+	s.Reopen(n, s.Members[0])
+
+	n.WaitLog("snapshot written")
+	newest, _, err := (&snapshots.Files{Dir: n.Files().Snapshots}).Newest(0)
+	fixture.Check(t, err)
+	fixture.Check(t, os.Remove(filepath.Join(n.Files().Snapshots, newest.String())))
+	after := s.Add(n, drill.NodeFiles{})
+	fixture.Equal(t, strings.Count(after.Log(), "a snapshot was fetched"), 0, after.Log())
 }
 
 // TestForeignLedgerIsRefused: it is refused with a reason, and stays unchanged.
