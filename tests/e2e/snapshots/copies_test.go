@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"concordat/ledger"
-	files "concordat/node/snapshots"
 	"concordat/node/tools/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/revision"
@@ -107,6 +106,7 @@ func TestSnapshotsBesideTheFourthRelease(t *testing.T) {
 	j := &joinTest{first: map[string]ledger.TxID{}, last: map[string]string{}}
 	j.testService = startWithOptions(t, service.Options{
 		App: service.WriteApp(t, appJSON, appModule), Nodes: 1, JoinerBinary: released,
+		ChunkSize: "200MB", // a backup does not expect a snapshot at the end of a full chunk
 		Adjust: func(node int, config map[string]any) {
 			if withCopies(config); node > 0 {
 				service.ConfigObject(config, "snapshots")["tx_count"] = count
@@ -117,6 +117,7 @@ func TestSnapshotsBesideTheFourthRelease(t *testing.T) {
 		"host_data": fmt.Sprintf("%x", sha256.Sum256(fixture.File(t, released))),
 	}})
 	current := j.Leader()
+	_, opening := j.waitSnapshot(0)
 	for range 2 {
 		joiner := j.AddPending()
 		j.Pass(sandbox.ReplacementActions(joiner.ID, "", time.Now())...)
@@ -133,11 +134,12 @@ func TestSnapshotsBesideTheFourthRelease(t *testing.T) {
 	}
 	j.http.CloseIdleConnections() // a session ends with its view
 	before := service.Send(j, j.http, http.MethodDelete, j.node.URL+"/app/r/none", nil, "").TxID()
-	service.Wait(t, "the released primary makes a snapshot", func() bool {
-		j.write(count / 10) // in steps, because a backup copies only the newest
-		newest, _, _ := (&files.Files{Dir: filepath.Join(j.node.Dir, "snapshots")}).Newest(0)
-		return newest.Seqno > before.Seqno
-	})
+	// Only one snapshot may become due: a backup that learns of two at once keeps the newer state,
+	// and fetches the other snapshot. The primary counts from the opening of the service.
+	for last := before; last.Seqno < opening.Seqno+count; {
+		last = service.Send(j, j.http, http.MethodPut, j.node.URL+"/app/r/k", nil, "v").
+			Must(http.StatusNoContent).TxID()
+	}
 	path, _ = j.waitSnapshot(before.Seqno)
 	j.expectCopy(current, path, false)
 }
