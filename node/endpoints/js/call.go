@@ -68,8 +68,9 @@ func (a *App) callHandler(c *frontend.Context, h *api.Host) error {
 		Await:    m.awaitsPromise(),
 	}
 	req := buildRequest(c, m)
-	if respondedAt, readAt := c.Session.Answered, c.Began(); !a.scheduler.arrivesAlone(respondedAt,
-		readAt) {
+	// A request that has its turn on a hot key does not yield, since all in that queue wait for it.
+	respondedAt, readAt := c.Session.Answered, c.Began()
+	if !a.scheduler.arrivesAlone(respondedAt, readAt) && !c.HasQueued() {
 		a.scheduler.yieldToOldest(estimateWaitStart(respondedAt, readAt))
 	}
 	if h.Meter = c.ChargeScript; !h.Meter(minScriptBytes) {

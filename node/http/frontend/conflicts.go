@@ -25,10 +25,11 @@ const (
 	maxYieldingAttempts = 8
 )
 
-// conflictQueue is turnQueues for the goroutines of all requests. While no ticket is there, a
-// request only reads length.
+// conflictQueue is turnQueues for the goroutines of all requests. While it is unused, a request
+// only reads length and hasGuesses.
 type conflictQueue struct {
-	length atomic.Int64 // the tickets that wait or run
+	length     atomic.Int64 // the tickets that wait or run
+	hasGuesses atomic.Bool
 
 	mu      sync.Mutex // guards what follows, and all tickets
 	turns   turnQueues
@@ -39,6 +40,7 @@ type conflictQueue struct {
 
 func (q *conflictQueue) unlock() {
 	q.length.Store(int64(len(q.turns.tickets)))
+	q.hasGuesses.Store(len(q.guesses) > 0)
 	q.mu.Unlock()
 }
 
@@ -81,13 +83,14 @@ func (q *conflictQueue) scheduleTick(l Ledger, view ledger.View) {
 // own, and no script may delay it.
 func (c *Context) takesTurns() bool { return c.Actor == appActor }
 
-// enterOnGuess queues a request before its first run, if others queue for what requests like it
-// nearly always read and write. Slow endpoints keep their results for a further run, which is so
-// much shorter that only it should take a turn.
+// enterOnGuess queues a request before its first run, for what requests like it nearly always read
+// and write. It does so even if the queue is empty: clients that one commit has answered come back
+// together, and would all run on the same state. Slow endpoints keep their results for a further
+// run, which is so much shorter that only it should take a turn.
 func (c *Context) enterOnGuess() bool {
 	q := &c.Frontend.queue
-	if q.isEmpty() || c.ticket != nil || c.Endpoint.Mode != ReadWrite || c.Endpoint.Slow > 0 ||
-		!c.takesTurns() {
+	if !q.hasGuesses.Load() || c.ticket != nil || c.Endpoint.Mode != ReadWrite ||
+		c.Endpoint.Slow > 0 || !c.takesTurns() {
 		return false
 	}
 	resource, ok := q.findGuess(c.guessKeys())
@@ -102,12 +105,10 @@ func (c *Context) enterOnGuess() bool {
 	return true
 }
 
-// findGuess returns the resource of a guess, if that is good and others queue for it.
-func (q *conflictQueue) findGuess(keys []guessKey) (r kv.Resource, ok bool) {
+func (q *conflictQueue) findGuess(keys []guessKey) (kv.Resource, bool) {
 	q.mu.Lock()
 	defer q.unlock()
-	r, ok = q.guesses.find(keys)
-	return r, ok && q.turns.byResource[r] != nil
+	return q.guesses.find(keys)
 }
 
 // yieldToTurns queues a request whose writes would make an older one conflict during its turn. The
@@ -187,10 +188,13 @@ func (c *Context) awaitTurn() error {
 	return nil
 }
 
+// HasQueued reports whether the request has queued for its turn on what it conflicts over.
+func (c *Context) HasQueued() bool { return c.ticket != nil }
+
 // queuedBehind returns how many other requests queue. For a request that took no turn it returns 0,
 // so that no queue delays the commit of those who are not in it.
 func (c *Context) queuedBehind() int {
-	if c.ticket == nil {
+	if !c.HasQueued() {
 		return 0
 	}
 	return max(int(c.Frontend.queue.length.Load())-1, 0)

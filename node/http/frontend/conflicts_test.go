@@ -273,8 +273,8 @@ func TestWaitingEndsWithTheNode(t *testing.T) {
 // A request that was queued on a wrong guess does not wait for all that are ahead of it.
 func TestAWrongGuessDelaysForOneTurnAtMost(t *testing.T) {
 	withContention(t, func(t *testing.T, w *contended) {
-		for range 30 {
-			w.repeat(1, func() string { return "add:k work:500ms" })
+		for range 30 { // one after another, so that each finds the queue of those before it
+			w.start(t.Context(), "add:k work:500ms")
 		}
 		time.Sleep(600 * time.Millisecond)
 		before := w.countTickets()
@@ -306,6 +306,24 @@ func TestEachClientsHotKeyIsGuessed(t *testing.T) {
 		w.clients.Wait()
 		fixture.Equal(t, w.count("0")+w.count("1")+w.count("2"), connections*each, "updates")
 		if runs := float64(w.runs.Load()) / (connections * each); runs > 1.1 {
+			t.Errorf("%.2f runs for each request", runs)
+		}
+	})
+}
+
+// Clients that wait for the commit come back together, when the queue has run empty.
+func TestAGuessOutlastsAnEmptyQueue(t *testing.T) {
+	const clients, commits = 32, 20
+	withContention(t, func(t *testing.T, w *contended) {
+		for range commits {
+			for n := range clients {
+				w.repeat(1, func() string { return fmt.Sprintf("add:k work:%dus", 1000+n) })
+			}
+			w.clients.Wait()
+			time.Sleep(5 * time.Millisecond)
+		}
+		fixture.Equal(t, w.count("k"), clients*commits, "updates")
+		if runs := float64(w.runs.Load()) / (clients * commits); runs > 1.1 {
 			t.Errorf("%.2f runs for each request", runs)
 		}
 	})
