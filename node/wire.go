@@ -133,7 +133,7 @@ func (n *Node) endpointsConfig(files *snapshots.Files) endpoints.Config {
 			Topology: n.cluster, Forwarder: n.cluster, Interfaces: n.rpc.Rules(),
 			MaxUncommitted: o.Config.Consensus.MaxUncommitted, DiskFull: n.disks.RefusesWrites,
 			Budget: n.budget, Writes: n.writes, Erasure: n.keyring, Conditions: &n.conditions,
-			Receipt: n.history.Receipt, Log: o.Log, Observe: o.Observe,
+			Receipts: n.history.Receipts, Log: o.Log, Observe: o.Observe,
 			Welcome: endpoints.Welcome(n.rpc.Published, n.serviceCert.Load,
 				func(i *server.Interface) *x509.Certificate { return n.server.Certificate(i) }),
 		},

@@ -114,7 +114,7 @@ type Receipt struct {
 
 // BuildReceipt puts a proof into the signature that covers it. The signed bytes stay as they were.
 func BuildReceipt(signature []byte, proof []byte) ([]byte, error) {
-	s, err := ParseSign1(signature)
+	s, err := splitSign1(signature)
 	if err != nil {
 		return nil, err
 	}

@@ -27,6 +27,20 @@ type Sign1 struct {
 // ParseSign1 reads a tagged COSE_Sign1 and nothing after it. The result aliases
 // b.
 func ParseSign1(b []byte) (*Sign1, error) {
+	s, err := splitSign1(b)
+	if err != nil {
+		return nil, err
+	}
+	if s.Header, err = parseHeader(s.Protected); err == nil &&
+		!s.Header.understandsCritical(understoodLabels) {
+		err = fmt.Errorf("%w: its signer demands what is not known here (crit)", ErrMalformed)
+	}
+	return s, err
+}
+
+// splitSign1 is ParseSign1 without Header, whose decoding takes most of the time. It is for code
+// that passes a message on, and verifies nothing.
+func splitSign1(b []byte) (*Sign1, error) {
 	if len(b) > MaxMessage {
 		return nil, fmt.Errorf("%w: %d bytes are more than the limit of %d", ErrMalformed,
 			len(b), MaxMessage)
@@ -44,12 +58,7 @@ func ParseSign1(b []byte) (*Sign1, error) {
 	if !c.finishedCleanly() || len(s.Unprotected) == 0 || s.Unprotected[0]>>5 != MajorMap {
 		return nil, fmt.Errorf("%w: not a tagged COSE_Sign1", ErrMalformed)
 	}
-	var err error
-	if s.Header, err = parseHeader(s.Protected); err == nil &&
-		!s.Header.understandsCritical(understoodLabels) {
-		err = fmt.Errorf("%w: its signer demands what is not known here (crit)", ErrMalformed)
-	}
-	return s, err
+	return s, nil
 }
 
 // Marshal writes the message with the shortest heads.

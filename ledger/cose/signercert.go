@@ -9,11 +9,10 @@ import (
 // AddSignerChain puts certificates into the unprotected header of a receipt that BuildReceipt made,
 // if the key of the first signed the receipt. The signed kid binds them to the signature.
 func AddSignerChain(receipt []byte, chain []*x509.Certificate) ([]byte, error) {
-	root, err := ParseRoot(receipt)
-	if err != nil || root.Kid != keys.CertKeyID(chain[0]) {
+	s, err := splitSign1(receipt)
+	if err != nil || string(findKid(s.Protected)) != keys.CertKeyID(chain[0]) {
 		return receipt, err
 	}
-	s := root.Message
 	header := NewCBORReader(s.Unprotected)
 	if header.ExpectHead(MajorMap, 1); header.failed {
 		return nil, ErrMalformed
@@ -27,6 +26,19 @@ func AddSignerChain(receipt []byte, chain []*x509.Certificate) ([]byte, error) {
 	}
 	s.Unprotected = append(u, header.b...)
 	return s.Marshal(), nil
+}
+
+// findKid returns the kid of an encoded header, nil if it has none. It decodes no other value.
+func findKid(header []byte) []byte {
+	c := NewCBORReader(header)
+	for n := c.ExpectMajor(MajorMap); n > 0 && !c.failed; n-- {
+		major, label := NewCBORReader(c.readRawItem()).readHead()
+		if major == MajorUint && label == uint64(labelKid) {
+			return c.ReadByteString()
+		}
+		c.readRawItem()
+	}
+	return nil
 }
 
 // SignerChain returns the one or two certificates that AddSignerChain added, as DER, or nil. They

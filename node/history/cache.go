@@ -431,10 +431,23 @@ func (b *expiryHeap) Pop() any {
 // Receipt makes the receipt of a committed transaction at once.
 func (c *Cache) Receipt(ctx context.Context, id ledger.TxID,
 	f frontend.ReceiptFormat) ([]byte, error) {
+	encode, err := c.Receipts(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	return encode(f)
+}
+
+// Receipts reads a committed transaction once, for its receipts in any format.
+func (c *Cache) Receipts(ctx context.Context, id ledger.TxID) (frontend.ReceiptEncoder, error) {
 	t, err := c.Fetch(ctx, id.Seqno)
 	if err != nil {
 		return nil, err
 	}
+	return t.encodeReceipt, nil
+}
+
+func (t *Transaction) encodeReceipt(f frontend.ReceiptFormat) ([]byte, error) {
 	if f == frontend.ReceiptCOSE {
 		return t.COSEReceipt()
 	}

@@ -55,6 +55,8 @@ type Resolver struct {
 	cfg IdentitiesConfig
 	// firstSeqno is the first seqno of the present service, once it is open.
 	firstSeqno atomic.Uint64
+	// certified has the last result of CertifiedPEM, which each JSON receipt needs.
+	certified atomic.Pointer[encodedCert]
 
 	mu sync.Mutex
 	// services are the earlier ones, newest first, as far as they were needed.
@@ -172,6 +174,26 @@ func (r *Resolver) Certified() *x509.Certificate {
 		return nil
 	}
 	return r.cfg.Certified()
+}
+
+// encodedCert is a certificate with its PEM.
+type encodedCert struct {
+	cert *x509.Certificate
+	pem  string
+}
+
+// CertifiedPEM implements Identities.
+func (r *Resolver) CertifiedPEM() string {
+	cert := r.Certified()
+	if cert == nil {
+		return ""
+	}
+	last := r.certified.Load()
+	if last == nil || last.cert != cert {
+		last = &encodedCert{cert, string(keys.CertPEM(cert.Raw))}
+		r.certified.Store(last)
+	}
+	return last.pem
 }
 
 // findEndorser returns the service that endorsed a node.

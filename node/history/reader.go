@@ -92,6 +92,8 @@ type Identities interface {
 	Recovering(id ledger.TxID) bool
 	// Certified returns the authority's certificate for the present service, nil if there is none.
 	Certified() *x509.Certificate
+	// CertifiedPEM returns that certificate as PEM, "" if there is none.
+	CertifiedPEM() string
 }
 
 // Evidence returns the commit evidence, which shows that the transaction committed.
@@ -113,10 +115,10 @@ func (t *Transaction) Receipt() (*receipt.Receipt, error) {
 
 // CAEndorsement returns the authority's certificate for the present service as PEM, or "".
 func (t *Transaction) CAEndorsement() string {
-	if service := t.certified(); service != nil {
-		return string(keys.CertPEM(service.Raw))
+	if t.identities == nil {
+		return ""
 	}
-	return ""
+	return t.identities.CertifiedPEM()
 }
 
 func (t *Transaction) certified() *x509.Certificate {

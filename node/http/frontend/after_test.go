@@ -1,7 +1,6 @@
 package frontend
 
 import (
-	"context"
 	"encoding/base64"
 	"net/http"
 	"strings"
@@ -43,12 +42,12 @@ func afterWorld(t *testing.T) *world {
 			e.Verb, e.Path = "POST", path
 			c.addToApp(e)
 		}
-		c.Receipt = func(_ context.Context, id ledger.TxID, f ReceiptFormat) ([]byte, error) {
+		c.Receipts = fakeReceipts(func(id ledger.TxID, f ReceiptFormat) ([]byte, error) {
 			if f == ReceiptCOSE && id.Seqno == 99 {
 				return nil, receipt.ErrNoCOSE
 			}
 			return []byte(`{"` + f.String() + `":"` + id.String() + `"}`), nil
-		}
+		})
 	})
 	w.app.install()
 	return w

@@ -12,10 +12,17 @@ import (
 	"concordat/tests/fixture"
 )
 
-// describeReceipt stands in for Config.Receipt.
-func describeReceipt(_ context.Context, id ledger.TxID, _ ReceiptFormat) ([]byte, error) {
-	return []byte(id.String()), nil
+// fakeReceipts stands in for Config.Receipts.
+func fakeReceipts(encode func(ledger.TxID, ReceiptFormat) ([]byte, error)) func(context.Context,
+	ledger.TxID) (ReceiptEncoder, error) {
+	return func(_ context.Context, id ledger.TxID) (ReceiptEncoder, error) {
+		return func(f ReceiptFormat) ([]byte, error) { return encode(id, f) }, nil
+	}
 }
+
+var describeReceipt = fakeReceipts(func(id ledger.TxID, _ ReceiptFormat) ([]byte, error) {
+	return []byte(id.String()), nil
+})
 
 // finishing is an endpoint that answers with the status of its transaction, or fails as asked.
 var finishing = Endpoint{
@@ -44,7 +51,7 @@ var finishing = Endpoint{
 }
 
 func TestFinishChoosesTheResponse(t *testing.T) {
-	w := newWorld(t, func(c *Config) { c.addToApp(finishing); c.Receipt = describeReceipt })
+	w := newWorld(t, func(c *Config) { c.addToApp(finishing); c.Receipts = describeReceipt })
 	fixture.Equal(t, w.send("POST", "/finish/a", "", keyHeader, "k"),
 		"303 x-ms-ccf-transaction-id=2.1 handler Pending")
 	fixture.Equal(t, w.ledger.options.Awaited, true)

@@ -84,9 +84,9 @@ type Config struct {
 	// Writes admits writes by the time that their commit will take; nil admits all. Its owner
 	// tells it of each commit.
 	Writes *admission.Gate
-	// Receipt renders the receipt of a committed transaction, for responses that wait for it; nil
-	// when not offered. A signature transaction has no COSE receipt: receipt.ErrNoCOSE.
-	Receipt func(ctx context.Context, id ledger.TxID, f ReceiptFormat) ([]byte, error)
+	// Receipts reads a committed transaction, for responses that wait for its receipt; nil when
+	// receipts are not offered.
+	Receipts func(ctx context.Context, id ledger.TxID) (ReceiptEncoder, error)
 	// Welcome, when set, answers a browser that asks for "/", unless the application has an
 	// endpoint there.
 	Welcome func(*Context)

@@ -1,7 +1,7 @@
 package frontend
 
 import (
-	"context"
+	"encoding/base64"
 	"strconv"
 	"strings"
 
@@ -41,16 +41,19 @@ func parseHeadLimit(req *server.Request) headLimit {
 	return headLimit{bytes: max(n, 0), originBytes: len(req.Get("origin"))}
 }
 
-func (l headLimit) admits(resp *server.Response) bool {
+// admits reports whether a response fits with a receipt, or as it is if that is nil.
+func (l headLimit) admits(resp *server.Response, receipt []byte) bool {
 	size := laterHeadBytes
 	if l.originBytes > 0 {
 		size += corsHeadBytes + l.originBytes
 	}
 	for _, f := range resp.Fields {
-		size += len(f.Name) + len(": ") + len(f.Value) + len("\r\n")
-		if l.originBytes > 0 {
-			size += len(f.Name) + len(", ")
+		if receipt == nil || f.Name != headerReceipt {
+			size += l.fieldBytes(f.Name, len(f.Value))
 		}
+	}
+	if receipt != nil {
+		size += l.fieldBytes(headerReceipt, base64.RawURLEncoding.EncodedLen(len(receipt)))
 	}
 	if l.block > 0 {
 		size = padding.RoundUp(size+len(resp.Body), l.block) - len(resp.Body)
@@ -58,19 +61,28 @@ func (l headLimit) admits(resp *server.Response) bool {
 	return l.bytes == 0 || size <= l.bytes
 }
 
+func (l headLimit) fieldBytes(name string, valueBytes int) int {
+	size := len(name) + len(": ") + valueBytes + len("\r\n")
+	if l.originBytes > 0 {
+		size += len(name) + len(", ")
+	}
+	return size
+}
+
 // addRequestedReceipt puts the receipt into its header: in the requested form, or else in the
 // smaller one. If neither fits, it says where the receipt is.
-func (a *commitWaiter) addRequestedReceipt(ctx context.Context, resp *server.Response) error {
+func (a *commitWaiter) addRequestedReceipt(encode ReceiptEncoder, resp *server.Response) error {
 	formats := []ReceiptFormat{a.wait.format, ReceiptCOSE}
 	if a.wait.namesFormat {
 		formats = formats[:1]
 	}
 	for _, format := range formats {
-		r, err := a.buildReceipt(ctx, format)
+		r, err := encode.encodeIfAny(format)
 		if err != nil {
 			return err
 		}
-		if setReceiptHeader(resp, r); a.headLimit.admits(resp) {
+		if a.headLimit.admits(resp, r) {
+			setReceiptHeader(resp, r)
 			return nil
 		}
 	}

@@ -13,9 +13,9 @@ import (
 // newReceiptWorld has a committed write, whose repeats get receipts of 4,000 or 2,000 characters.
 func newReceiptWorld(t *testing.T) *keyedWorld {
 	w := newKeyedWorld(t)
-	w.front.cfg.Receipt = func(_ context.Context, _ ledger.TxID, f ReceiptFormat) ([]byte, error) {
+	w.front.cfg.Receipts = fakeReceipts(func(_ ledger.TxID, f ReceiptFormat) ([]byte, error) {
 		return make([]byte, map[ReceiptFormat]int{ReceiptJSON: 3000, ReceiptCOSE: 1500}[f]), nil
-	}
+	})
 	w.post("x", keyHeader, "k")
 	w.ledger.commitAll()
 	return w
@@ -42,4 +42,17 @@ func TestALibraryGetsNoReceiptOfWhatItOnlyRead(t *testing.T) {
 	fixture.Equal(t, len(r.Get(headerReceipt)), 4000)
 	r = w.call("GET", "/app/get", "", headerWait, "committed+receipt", server.HeaderAttempt, "a")
 	fixture.Equal(t, r.Get(headerReceipt), "")
+}
+
+func TestATransactionIsReadOnceForBothFormats(t *testing.T) {
+	w := newReceiptWorld(t)
+	reads, read := 0, w.front.cfg.Receipts
+	w.front.cfg.Receipts = func(ctx context.Context, id ledger.TxID) (ReceiptEncoder, error) {
+		reads++
+		return read(ctx, id)
+	}
+	r := w.call("POST", "/app/once/a", "x", keyHeader, "k", headerLimit, "4096",
+		headerWait, "committed+receipt")
+	fixture.Equal(t, len(r.Get(headerReceipt)), 2000)
+	fixture.Equal(t, reads, 1)
 }

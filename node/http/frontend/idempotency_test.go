@@ -323,7 +323,7 @@ func TestOnlyAttemptsOfOneRequestConflict(t *testing.T) {
 
 func TestARepeatWaitsForTheFirstTransaction(t *testing.T) {
 	w := newKeyedWorld(t)
-	w.front.cfg.Receipt = describeReceipt
+	w.front.cfg.Receipts = describeReceipt
 	w.post("x", keyHeader, "a")
 	w.post("x", keyHeader, "b")
 	fixture.Contains(t, w.post("x", keyHeader, "a", headerWait, "committed;timeout=1ms"),

@@ -1,7 +1,6 @@
 package frontend
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -297,9 +296,9 @@ func TestInterfaceRules(t *testing.T) {
 
 func TestWait(t *testing.T) {
 	w := newWorld(t, func(c *Config) {
-		c.Receipt = func(_ context.Context, id ledger.TxID, _ ReceiptFormat) ([]byte, error) {
+		c.Receipts = fakeReceipts(func(id ledger.TxID, _ ReceiptFormat) ([]byte, error) {
 			return []byte(`{"id":"` + id.String() + `"}`), nil
-		}
+		})
 	})
 	w.app.install()
 	got := w.send("POST", "/app/put", "a", headerWait, "committed;timeout=10ms")

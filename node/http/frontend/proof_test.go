@@ -53,9 +53,9 @@ func newProvingWorld(t *testing.T, change func(*Config)) *provingWorld {
 		mayWrite := read
 		mayWrite.Path, mayWrite.Mode = "/w/{status}", ReadWrite
 		c.addToApp(write, read, mayWrite)
-		c.Receipt = func(context.Context, ledger.TxID, ReceiptFormat) ([]byte, error) {
+		c.Receipts = fakeReceipts(func(ledger.TxID, ReceiptFormat) ([]byte, error) {
 			return []byte("r"), nil
-		}
+		})
 		c.Ledger = func() Ledger {
 			if w.stalled {
 				return w.ledger

@@ -36,9 +36,9 @@ func withProtocol(offered *bool) func(*Config) {
 		c.addToApp(Endpoint{
 			Verb: "POST", Path: "/v2/own", Handler: func(*Context) error { return Errorf(400, "X", "own") },
 		})
-		c.Receipt = func(context.Context, ledger.TxID, ReceiptFormat) ([]byte, error) {
+		c.Receipts = fakeReceipts(func(ledger.TxID, ReceiptFormat) ([]byte, error) {
 			return []byte("+receipt"), nil
-		}
+		})
 		c.Interfaces = map[string]*InterfaceRules{"main": {ForwardingTimeout: time.Minute}}
 	}
 }

@@ -66,6 +66,10 @@ func (f ReceiptFormat) String() string {
 	return "json"
 }
 
+// ReceiptEncoder makes the receipts of one transaction. A signature transaction has no COSE
+// receipt: receipt.ErrNoCOSE.
+type ReceiptEncoder func(ReceiptFormat) ([]byte, error)
+
 // waitOptions is the client's request to wait.
 type waitOptions struct {
 	requested, receipt bool
@@ -237,7 +241,7 @@ func (a *commitWaiter) finishResponse(resp *server.Response) {
 			return
 		}
 	}
-	if !finished || a.frontend.cfg.Receipt == nil {
+	if !finished || a.frontend.cfg.Receipts == nil {
 		return
 	}
 	if err := a.addReceipts(ctx, resp); err != nil {
@@ -247,27 +251,38 @@ func (a *commitWaiter) finishResponse(resp *server.Response) {
 
 // addReceipts adds the receipts to the body, the header or both, as requested.
 func (a *commitWaiter) addReceipts(ctx context.Context, resp *server.Response) error {
+	inHeader := a.wantsReceiptHeader(resp)
+	if !a.inBody && !inHeader {
+		return nil
+	}
+	encode, err := a.frontend.cfg.Receipts(ctx, a.id)
+	if err != nil {
+		return err
+	}
 	if a.inBody {
-		r, err := a.buildReceipt(ctx, a.bodyFormat)
+		r, err := encode.encodeIfAny(a.bodyFormat)
 		if err != nil {
 			return err
 		}
 		a.addDeclaredReceipt(resp, r)
 	}
-	unproven := resp.Get(answer.Header) == ""
-	if unproven && (a.wait.proof || a.onlyOwn && resp.Effect == server.WroteNothing) {
-		return nil // the receipt would prove something else
-	}
-	if !a.wait.receipt {
+	if !inHeader {
 		return nil
 	}
-	return a.addRequestedReceipt(ctx, resp)
+	return a.addRequestedReceipt(encode, resp)
 }
 
-// buildReceipt returns nil for a signature transaction, which has no COSE proof. A handler that
+// wantsReceiptHeader reports whether the client has asked for a receipt, unless that would prove
+// something else.
+func (a *commitWaiter) wantsReceiptHeader(resp *server.Response) bool {
+	return a.wait.receipt && (resp.Get(answer.Header) != "" ||
+		!a.wait.proof && !(a.onlyOwn && resp.Effect == server.WroteNothing))
+}
+
+// encodeIfAny returns nil for a signature transaction, which has no COSE proof. A handler that
 // wrote nothing may name one.
-func (a *commitWaiter) buildReceipt(ctx context.Context, f ReceiptFormat) ([]byte, error) {
-	r, err := a.frontend.cfg.Receipt(ctx, a.id, f)
+func (encode ReceiptEncoder) encodeIfAny(f ReceiptFormat) ([]byte, error) {
+	r, err := encode(f)
 	if errors.Is(err, receipt.ErrNoCOSE) {
 		return nil, nil
 	}

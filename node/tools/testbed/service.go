@@ -111,7 +111,7 @@ func (s *Service) deploy(c Config) error {
 	}
 	config := frontend.Config{
 		Actors: []frontend.Actor{actor}, Ledger: func() frontend.Ledger { return s.ledger },
-		Receipt: s.ledger.history.Receipt, Clock: s.readClock, Erasure: s.keyring, Log: c.Log,
+		Receipts: s.ledger.history.Receipts, Clock: s.readClock, Erasure: s.keyring, Log: c.Log,
 	}
 	if s.trace == nil { // as in a sandbox, the log then has everything
 		config.Observe = func(*frontend.Context) {}
