@@ -33,7 +33,8 @@ type conflictQueue struct {
 
 	mu      sync.Mutex // guards what follows, and all tickets
 	turns   turnQueues
-	guesses guesses // dropped after a tick without tickets
+	guesses guesses // dropped after a tick without tickets, as is misses
+	misses  misses
 	ticking bool
 	used    bool // a ticket has entered since the last tick
 }
@@ -73,7 +74,7 @@ func (q *conflictQueue) scheduleTick(l Ledger, view ledger.View) {
 		if q.ticking = q.used || len(q.turns.tickets) > 0; q.ticking {
 			q.scheduleTick(l, now)
 		} else {
-			q.turns, q.guesses = turnQueues{lastNumber: q.turns.lastNumber}, nil
+			q.turns, q.guesses, q.misses = turnQueues{lastNumber: q.turns.lastNumber}, nil, nil
 		}
 		q.used = false
 	})
@@ -93,22 +94,37 @@ func (c *Context) enterOnGuess() bool {
 		c.Endpoint.Slow > 0 || !c.takesTurns() {
 		return false
 	}
-	resource, ok := q.findGuess(c.guessKeys())
-	if !ok {
+	resource, key, ok := q.findGuess(c.guessKeys())
+	if !ok || !c.identifyCaller() { // the wait would tell a stranger how long others' runs take
 		return false
 	}
-	c.identifyCaller()
 	q.mu.Lock()
 	defer q.unlock()
+	if q.misses.excludes(key, c.budgetCaller()) {
+		return false
+	}
 	q.enter(c, []kv.Claim{{Resource: resource, Access: kv.Reads | kv.Writes}})
-	c.ticket.guessed, c.queued = true, true
+	c.ticket.guessed, c.ticket.guess, c.queued = true, resource, true
 	return true
 }
 
-func (q *conflictQueue) findGuess(keys []guessKey) (kv.Resource, bool) {
+func (q *conflictQueue) findGuess(keys []guessKey) (kv.Resource, guessKey, bool) {
 	q.mu.Lock()
 	defer q.unlock()
 	return q.guesses.find(keys)
+}
+
+// scoreRun counts a first run for or against the guesses about its request. The caller holds the
+// lock.
+func (q *conflictQueue) scoreRun(c *Context, confirms func(kv.Resource) bool) {
+	keys := c.guessKeys()
+	shared := keys[len(keys)-1]
+	if g := q.guesses[shared]; g != nil && confirms(g.resource) {
+		delete(q.misses, missKey{shared, c.budgetCaller()})
+	} else if t := c.ticket; t != nil && t.guessed && !confirms(t.guess) {
+		q.misses.add(missKey{shared, t.caller})
+	}
+	q.guesses.score(keys, confirms)
 }
 
 // yieldToTurns queues a request whose writes would make an older one conflict during its turn. The
@@ -122,7 +138,7 @@ func (c *Context) yieldToTurns() bool {
 	q.mu.Lock()
 	defer q.unlock()
 	if c.Attempt == 1 {
-		q.guesses.score(c.guessKeys(), func(r kv.Resource) bool {
+		q.scoreRun(c, func(r kv.Resource) bool {
 			return slices.Contains(written, r) && c.tx.HasRead(r)
 		})
 	}
@@ -209,7 +225,7 @@ func (c *Context) endTurn() {
 	q.mu.Lock()
 	defer q.unlock()
 	if c.ticket.guessed && c.Endpoint != nil { // it wrote nothing
-		q.guesses.score(c.guessKeys(), func(kv.Resource) bool { return false })
+		q.scoreRun(c, func(kv.Resource) bool { return false })
 	}
 	q.turns.leave(c.ticket)
 }

@@ -41,7 +41,7 @@ func withContention(t *testing.T, test func(*testing.T, *contended)) {
 		q := &w.front.queue
 		q.mu.Lock()
 		defer q.mu.Unlock()
-		if !q.isEmpty() || q.ticking || len(q.guesses)+len(q.turns.byResource) > 0 {
+		if !q.isEmpty() || q.ticking || len(q.guesses)+len(q.misses)+len(q.turns.byResource) > 0 {
 			t.Errorf("left in the queue: %+v, %v", q.turns, q.guesses)
 		}
 	})
@@ -326,6 +326,70 @@ func TestAGuessOutlastsAnEmptyQueue(t *testing.T) {
 		if runs := float64(w.runs.Load()) / (clients * commits); runs > 1.1 {
 			t.Errorf("%.2f runs for each request", runs)
 		}
+	})
+}
+
+// Bank a sends most requests, so its counter is the guess about all of them.
+func TestAWrongGuessIsNotFollowedTwice(t *testing.T) {
+	withContention(t, func(t *testing.T, w *contended) {
+		send := func(bank, steps string) {
+			session := server.NewSession(w.session.Interface, "", []byte(bank))
+			copy(session.ForwardedFor[:], bank)
+			w.callOn(session, "POST", "/app/do", steps)
+		}
+		for round := range 3 {
+			var bank sync.WaitGroup
+			for range 4 {
+				bank.Go(func() {
+					for range 20 {
+						send("a", "add:a work:1ms")
+					}
+				})
+			}
+			bank.Wait()
+			w.clients.Go(func() { send("rival", "add:r work:40ms") })
+			time.Sleep(time.Millisecond)
+			began := time.Now()
+			send("a", "add:a")
+			fixture.Equal(t, time.Since(began) > 0, round == 0, "the bank has waited", round)
+			w.clients.Wait()
+		}
+	})
+}
+
+// namedUsers admits the requests that have the header x-user.
+type namedUsers struct{ fixedPolicy }
+
+func (namedUsers) Authenticate(c *Context) (*Identity, error) {
+	if c.Req.Get("x-user") == "" {
+		return nil, Deny("no user")
+	}
+	return &Identity{ID: "a"}, nil
+}
+
+func TestAStrangerWaitsForNoTurn(t *testing.T) {
+	withContention(t, func(t *testing.T, w *contended) {
+		w.app.routes = NewRoutes("app", []Endpoint{
+			{Verb: "POST", Path: "/user", Auth: []Policy{namedUsers{}}, Handler: w.runSteps},
+		})
+		send := func(steps string, headers ...string) int {
+			session := server.NewSession(w.session.Interface, "", nil)
+			return w.callOn(session, "POST", "/app/user", steps, headers...).Status
+		}
+		for range 4 {
+			w.clients.Go(func() {
+				for range 20 {
+					send("add:k work:1ms", "x-user", "a")
+				}
+			})
+		}
+		w.clients.Wait()
+		w.clients.Go(func() { send("add:k work:400ms", "x-user", "a") })
+		time.Sleep(time.Millisecond)
+		fixture.Equal(t, w.countTickets(), 1, "the user has the turn")
+		began := time.Now()
+		fixture.Equal(t, send(""), 401)
+		fixture.Equal(t, time.Since(began), 0)
 	})
 }
 

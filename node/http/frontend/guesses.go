@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"concordat/ledger/kv"
+	"concordat/node/budget"
 )
 
 // This file learns which hot key the requests of an endpoint will conflict over, so that they can
@@ -78,12 +79,37 @@ func (gs guesses) score(keys []guessKey, confirms func(kv.Resource) bool) {
 	}
 }
 
-// find returns the resource of the first guess that is good enough to follow.
-func (gs guesses) find(keys []guessKey) (r kv.Resource, ok bool) {
+// find returns the resource and the key of the first guess that is good enough to follow.
+func (gs guesses) find(keys []guessKey) (kv.Resource, guessKey, bool) {
 	for _, key := range keys {
 		if g := gs[key]; g != nil && g.score >= minGuessScore {
-			return g.resource, true
+			return g.resource, key, true
 		}
 	}
-	return r, false
+	return 0, guessKey{}, false
+}
+
+// misses has the callers that took a turn on a wrong guess. They follow no guess about all requests
+// of that endpoint until one of their runs confirms it. Otherwise a caller with long runs could
+// hold the turn on another's key again and again, without touching that key.
+type misses map[missKey]struct{}
+
+type missKey struct {
+	endpoint guessKey
+	caller   budget.Caller
+}
+
+func (m *misses) add(key missKey) {
+	if *m == nil {
+		*m = misses{}
+	}
+	if len(*m) < maxGuesses {
+		(*m)[key] = struct{}{}
+	}
+}
+
+// excludes reports whether a caller may not follow a guess. A full table stands for all callers.
+func (m misses) excludes(key guessKey, caller budget.Caller) bool {
+	_, missed := m[missKey{key, caller}]
+	return key.client == "" && (missed || len(m) == maxGuesses)
 }

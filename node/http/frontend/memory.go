@@ -90,11 +90,11 @@ func registeredCaller(id *Identity) (budget.Caller, bool) {
 }
 
 // identifyCaller authenticates outside a run, only for budgetCaller. If a policy refuses or panics,
-// the caller counts by address; the run reports why.
-func (c *Context) identifyCaller() {
+// it returns false, and the caller counts by address; the run reports why.
+func (c *Context) identifyCaller() (admitted bool) {
 	defer c.releaseTx()
 	defer func() { _ = recover() }()
-	_ = c.authenticate(c.Endpoint.Auth)
+	return c.authenticate(c.Endpoint.Auth) == nil
 }
 
 func (m *requestLeases) growLease(l *budget.Lease, size int64) bool {

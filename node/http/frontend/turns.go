@@ -44,9 +44,10 @@ type ticket struct {
 	heldFor kv.Resource // names its backlog while it is held
 	claims  []kv.Claim
 	state   ticketState
-	ticks   int  // of this wait or turn
-	lapses  int  // turns that ended before its run
-	guessed bool // its claim is a guess, which no run has tested yet
+	ticks   int         // of this wait or turn
+	lapses  int         // turns that ended before its run
+	guessed bool        // its claim is a guess, which no run has tested yet
+	guess   kv.Resource // of that claim
 	wake    chan struct{}
 }
 
