@@ -289,3 +289,25 @@ func TestAtLeastTakesTheSameValuesEverywhere(t *testing.T) {
 			PrintsStderr(`--at-least "nothing"`)
 	}
 }
+
+// All members can write to a shared folder, and so make it look like a backup.
+func TestAFileInASharedFolderHidesNoRoot(t *testing.T) {
+	run := enterStoredService(t)
+	run("follow ledger --into ../copy --once --allow virtual" + withCert).Exits(exitOK)
+	run("follow short --into ../earlier --once --allow virtual" + withCert).Exits(exitOK)
+	run("backup run ../older --ledger short" + withCert).Exits(exitOK)
+	share := func(name, from string) {
+		fixture.Check(t, os.MkdirAll(filepath.Dir(name), 0o700))
+		fixture.Write(t, name, fixture.File(t, from))
+	}
+	share("../one/alice.json", "../copy/memory/root.json")
+	share("../one/backup.json", "../older/backup.json")
+	share("../two/alice.json", "../copy/memory/root.json")
+	share("../two/memory/root.json", "../earlier/memory/root.json")
+	for _, command := range []string{"ledger verify short", "backup verify ../older"} {
+		run(command + " --at-least ../one" + withCert).Exits(exitUsage).PrintsStderr("one root")
+		run(command + " --at-least ../two" + withCert).Exits(exitRefused)
+	}
+	run("recover plan short --at-least ../one" + withCert).Exits(exitRefused)
+	run("recover plan short --at-least ../two" + withCert).Exits(exitRefused)
+}

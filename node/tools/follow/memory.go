@@ -180,7 +180,7 @@ func ReadRoots(path string) (roots []*witness.Root, err error) {
 		return nil, err
 	}
 	if root, err := m.rootWithCheckpoints(); err == nil {
-		return []*witness.Root{root}, nil
+		return append([]*witness.Root{root}, FindOtherRoots(path)...), nil
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
@@ -189,8 +189,7 @@ func ReadRoots(path string) (roots []*witness.Root, err error) {
 		return nil, err
 	}
 	for _, file := range files {
-		if strings.HasPrefix(filepath.Base(file), forkPrefix) ||
-			filepath.Base(filepath.Dir(file)) == memoryCheckpoints {
+		if !mayBeRoot(file) {
 			continue
 		}
 		r, err := ReadUntrusted(file, witness.Parse)
@@ -203,6 +202,26 @@ func ReadRoots(path string) (roots []*witness.Root, err error) {
 		return nil, fmt.Errorf("%s has no root", path)
 	}
 	return roots, nil
+}
+
+// FindOtherRoots returns the roots in a folder that looks like a follower's or a backup, without
+// that follower's own. Anybody can make a shared folder look so, and must hide no root by that.
+func FindOtherRoots(dir string) (roots []*witness.Root) {
+	files, _ := listJSONFiles(dir, 1) // there are none in a file
+	for _, file := range files {
+		if !mayBeRoot(file) || file == MemoryIn(dir).File() {
+			continue
+		}
+		if r, err := ReadUntrusted(file, witness.Parse); err == nil {
+			roots = append(roots, r)
+		}
+	}
+	return roots
+}
+
+func mayBeRoot(file string) bool {
+	return !strings.HasPrefix(filepath.Base(file), forkPrefix) &&
+		filepath.Base(filepath.Dir(file)) != memoryCheckpoints
 }
 
 // forkPrefix begins the names of proofs.
