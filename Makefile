@@ -173,7 +173,7 @@ e2e: need-go ## the other end-to-end tests, and those of the tests' own tools
 years: need-go ## a consortium's life by the manual, with a power cut after each event: FOUNDER=0.5.0, 0.4.0, 0.3.0 or 0.2.0 begins with that release, FIVE=1 has five nodes for a while, LINKS=100mbit,80ms runs it over slow links
 	$(GOTEST) ./tests/e2e/years -founder $(or $(FOUNDER),today) -five=$(or $(FIVE),0) -count=1 -v -timeout 30m
 
-hours: need-go ## five organisations over slow links, under load, faults and votes (needs root): DURATION=2h also judges trends, SEED=N draws other faults, RECORDS=DIR keeps the records
+hours: need-go ## five organisations over slow links, under load, faults, votes and a rival (needs root): DURATION=2h also judges trends, SEED=N draws other faults, RECORDS=DIR keeps the records
 	$(GOTEST) ./tests/e2e/hours -duration $(or $(DURATION),0) -seed $(or $(SEED),1) -records "$(abspath $(RECORDS))" -count=1 -v -timeout $(if $(DURATION),0,30m)
 
 sites: need-go ## each byte crosses each slow link once: large writes, a backup that catches up, small writes beside state (needs root)

@@ -21,7 +21,8 @@ func checkAgreement(answers []answer, l *history.Ledger) error {
 	for _, change := range l.Changes {
 		changes[change.Key] = append(changes[change.Key], change)
 	}
-	err := errors.Join(checkRegisters(answers, l), checkMinutes(changes[minuteRegister]))
+	err := errors.Join(checkRegisters(answers, l), checkMinutes(changes[minuteRegister]),
+		checkInvoices(answers, l))
 	for user := range names {
 		deliveries := changes[fmt.Sprint(deliveredPrefix, user)]
 		events := slices.DeleteFunc(slices.Clone(answers), func(a answer) bool {

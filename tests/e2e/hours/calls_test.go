@@ -30,6 +30,8 @@ const (
 	order      = "order of a job"
 	provedRead = "read with proof"
 	staleRead  = "stale read"
+	// writeBeside is made while an act of the rival is in force.
+	writeBeside = "write beside the rival"
 )
 
 // calls are one round of a user.
@@ -46,6 +48,8 @@ var calls = []struct {
 	{"read of the past", (*user).readPast},
 	{provedRead, (*user).readWithProof},
 	{"old receipt", (*user).fetchOldReceipt},
+	{finance, (*user).finance},
+	{checkInvoice, (*user).checkInvoice},
 }
 
 func (u *user) chooseRegister(a *answer) (path string) {

@@ -11,12 +11,15 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"concordat/ledger"
+	"concordat/node/client"
+	"concordat/node/nodeapi"
 	"concordat/node/tools/follow"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
@@ -45,16 +48,29 @@ type organisation struct {
 	site *wan.Site
 }
 
+func (o organisation) member(t *testing.T) *client.Member {
+	return fixture.Must(client.LoadMember(o.Path("member_cert.pem"), o.Path("member_privk.pem")))(t)
+}
+
 type consortium struct {
 	t       *testing.T
 	orgs    []organisation
+	members []organisation // all, until the rival is expelled
 	link    wan.Link
 	records records
 	random  *rand.Rand
 	start   time.Time
 	// starts has how often each process should have started by now.
 	starts map[string]int
+
+	// probe is the user that writes during the rival's acts.
+	probe    *user
+	actsDone int
+	// copiedAt is no earlier than the end of the rival's copy of its disk.
+	copiedAt ledger.TxID
 }
+
+func (c *consortium) honest() []organisation { return c.orgs[:rivalIndex] }
 
 func (c *consortium) elapsed() time.Duration { return time.Since(c.start) }
 
@@ -69,6 +85,7 @@ func found(t *testing.T, dir records, random *rand.Rand) *consortium {
 		o.Address, o.Launch = site.HostPort(8000), site.Start
 		c.orgs = append(c.orgs, organisation{o, site})
 	}
+	c.members = c.orgs
 	alice := c.orgs[0]
 	orgs.Found(t, orgs.By(list...), orgs.WithStart(func(o *orgs.Org) {
 		founder := c.orgs[slices.Index(list, o)]
@@ -77,9 +94,23 @@ func found(t *testing.T, dir records, random *rand.Rand) *consortium {
 	}))
 	// If the run is interrupted, the link leads to a ledger by which it can be judged.
 	fixture.Check(t, os.Symlink(alice.Path("follower/ledger"), dir.path(ledgerDir)))
+	c.checkConfined()
 	c.deployApp()
 	c.awaitWell(t, alice)
 	return c
+}
+
+// checkConfined refuses the plain engine, which a bare `go test` links, wherever there is another.
+func (c *consortium) checkConfined() {
+	for _, o := range c.orgs {
+		var report nodeapi.SelfReport
+		node := o.Client()
+		fixture.Check(c.t, node.GetJSON(c.t.Context(), "/node/health", &report))
+		node.Close()
+		if report.UnconfinedEngine && runtime.GOARCH == "amd64" {
+			c.t.Fatalf("the node of %s has the plain JavaScript engine: use make hours", o.Name)
+		}
+	}
 }
 
 func (c *consortium) shrinkHistoryCache(o organisation) {
@@ -108,7 +139,8 @@ func (c *consortium) startUp(o organisation) {
 	}
 }
 
-// deployApp also registers a user for each organisation.
+// deployApp deploys the registers, and switches erasure on so that backups can report. It registers
+// two users for each organisation: a customer with a key of its own, and the member as a bank.
 func (c *consortium) deployApp() {
 	alice := c.orgs[0]
 	fixture.Check(c.t, os.CopyFS(alice.Path("../app"), os.DirFS("testdata/app")))
@@ -116,12 +148,14 @@ func (c *consortium) deployApp() {
 	for _, o := range c.orgs {
 		o.Run("concordat keygen --name user").Exits(0)
 		o.Run("concordat gov new set_user --cert user_cert.pem --add-to ../app.json").Exits(0)
+		o.Run("concordat gov new set_user --cert member_cert.pem --add-to ../app.json").Exits(0)
 	}
+	alice.Run("concordat gov new set_erasure --add-to ../app.json").Exits(0)
 	c.pass(c.t, "propose ../app.json")
 }
 
 // runEpisode runs a subtest, so that a failure ends only this episode.
-func (c *consortium) runEpisode(e episode, run func(*testing.T)) {
+func (c *consortium) runEpisode(e *episode, run func(*testing.T)) {
 	e.Begin = c.elapsed()
 	e.Failed = !c.t.Run(fmt.Sprint(e.Begin.Round(time.Second), " ", e.Name), run)
 	e.End = c.elapsed()
@@ -133,11 +167,13 @@ var proposals = []string{
 	"trigger_snapshot",
 	"trigger_ledger_rekey",
 	"set_js_app --app ../app",
-	"set_all_nodes_certificate_validity --days 90",
+	renewCertificates,
 }
 
+const renewCertificates = "set_all_nodes_certificate_validity --days 90"
+
 func (c *consortium) runVote(proposal string) {
-	c.runEpisode(episode{Name: "members pass " + strings.Fields(proposal)[0]}, func(t *testing.T) {
+	c.runEpisode(&episode{Name: "members pass " + strings.Fields(proposal)[0]}, func(t *testing.T) {
 		// A deployment must change the app, or nodes would have nothing to compile and to drop.
 		fixture.Write(t, c.orgs[0].Path("../app/src/app.js"),
 			fmt.Sprintf("%s// %s\n", fixture.File(t, "testdata/app/src/app.js"), c.elapsed()))
@@ -147,25 +183,34 @@ func (c *consortium) runVote(proposal string) {
 
 var printedProposal = regexp.MustCompile(`(?m)^([0-9a-f]{64}) .*\(transaction ([\d.]+), committed\)`)
 
-// pass has a random majority propose and accept.
-func (c *consortium) pass(t *testing.T, propose string) {
+// pass has a random majority without the rival propose and accept.
+func (c *consortium) pass(t *testing.T, propose string) { c.passAfter(t, propose, func(string) {}) }
+
+// passAfter is pass with a step between the proposer's ballot and the others. It returns the id of
+// the proposal.
+func (c *consortium) passAfter(t *testing.T, propose string, step func(string)) (proposal string) {
 	line, out := "concordat gov "+propose+" --vote", ""
-	for _, i := range c.random.Perm(len(c.orgs))[:majority] {
+	for _, i := range c.random.Perm(len(c.honest()))[:majority] {
 		out = c.orgs[i].On(t).Run(line).Exits(0).Out
 		printed := printedProposal.FindStringSubmatch(out)
 		if printed == nil {
 			t.Fatalf("%s names no committed proposal:\n%s", line, out)
 		}
 		id := fixture.Must(ledger.ParseTxID(printed[2]))(t)
-		for _, o := range c.orgs { // no member types faster than a node replicates
+		for _, o := range c.members { // no member types faster than a node replicates
 			node := o.On(t).Client()
 			poll(t, "the node of "+o.Name+" has the ballot", func() error {
 				return node.WaitCommitted(t.Context(), id)
 			})
 		}
-		line = "concordat gov vote " + printed[1]
+		if proposal == "" {
+			proposal = printed[1]
+			step(proposal)
+		}
+		line = "concordat gov vote " + proposal
 	}
 	fixture.Contains(t, out, "Accepted")
+	return proposal
 }
 
 const (
@@ -185,9 +230,9 @@ func poll(t *testing.T, what string, step func() error) {
 	}
 }
 
-// awaitWell waits until all nodes serve, and some organisations have nothing to do.
+// awaitWell waits until the members' nodes serve, and some organisations have nothing to do.
 func (c *consortium) awaitWell(t *testing.T, asking ...organisation) {
-	for _, o := range c.orgs {
+	for _, o := range c.members {
 		node := o.On(t).Client()
 		poll(t, "the node of "+o.Name+" serves", func() error {
 			a, err := node.Do(t.Context(), "GET", "/node/ready/app", nil, nil)
@@ -197,10 +242,11 @@ func (c *consortium) awaitWell(t *testing.T, asking ...organisation) {
 			return a.Err()
 		})
 	}
+	alive := fmt.Sprintf("%d of %[1]d alive", len(c.members))
 	for _, o := range asking {
 		poll(t, "the status of "+o.Name+" is well", func() error {
 			r := o.On(t).Run("concordat status")
-			if r.Code != 0 || !strings.Contains(r.Out, "5 of 5 alive") {
+			if r.Code != 0 || !strings.Contains(r.Out, alive) {
 				return fmt.Errorf("it exits with %d:\n%s%s", r.Code, r.Out, r.Errs)
 			}
 			return nil
@@ -225,7 +271,7 @@ func (c *consortium) checkStarts(t *testing.T) {
 
 func (c *consortium) findPrimary(t *testing.T) (index int) {
 	poll(t, "a node is the primary", func() error {
-		for i, o := range c.orgs {
+		for i, o := range c.members {
 			if saysPrimary(t.Context(), o.On(t).Client()) {
 				index = i
 				return nil
@@ -236,15 +282,19 @@ func (c *consortium) findPrimary(t *testing.T) (index int) {
 	return index
 }
 
-// awaitFollowers waits until each follower has all that is committed now.
-func (c *consortium) awaitFollowers(t *testing.T) {
+func (c *consortium) lastCommitted(t *testing.T) ledger.TxID {
 	var commit struct {
 		ID string `json:"transaction_id"`
 	}
 	primary := c.orgs[c.findPrimary(t)].On(t).Client()
 	fixture.Check(t, primary.GetJSON(t.Context(), "/node/commit", &commit))
-	last := fixture.Must(ledger.ParseTxID(commit.ID))(t)
-	for _, o := range c.orgs {
+	return fixture.Must(ledger.ParseTxID(commit.ID))(t)
+}
+
+// awaitFollowers waits until each member's follower has all that is committed now.
+func (c *consortium) awaitFollowers(t *testing.T) {
+	last := c.lastCommitted(t)
+	for _, o := range c.members {
 		poll(t, fmt.Sprint("the follower of ", o.Name, " remembers ", last), func() error {
 			s, err := follow.MemoryIn(o.Path("follower")).Status()
 			if err != nil {

@@ -14,7 +14,7 @@ import (
 	"concordat/node/client"
 )
 
-// roleTimeout is how long a sample waits for a node that stands still.
+// roleTimeout is how long the question for its role waits for a node that stands still.
 const roleTimeout = 2 * time.Second
 
 // measureDemand returns what explains a node's use of resources: its role, and the connections
@@ -22,8 +22,6 @@ const roleTimeout = 2 * time.Second
 // remains a leak.
 func measureDemand(ctx context.Context, node *client.Client,
 	address string) (map[string]float64, error) {
-	ctx, cancel := context.WithTimeout(ctx, roleTimeout)
-	defer cancel()
 	values := map[string]float64{isPrimary: 0}
 	if saysPrimary(ctx, node) {
 		values[isPrimary] = 1
@@ -34,6 +32,8 @@ func measureDemand(ctx context.Context, node *client.Client,
 }
 
 func saysPrimary(ctx context.Context, node *client.Client) bool {
+	ctx, cancel := context.WithTimeout(ctx, roleTimeout)
+	defer cancel()
 	a, err := node.Do(ctx, "GET", "/node/primary", nil, nil)
 	return err == nil && a.Err() == nil
 }

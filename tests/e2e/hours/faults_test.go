@@ -17,17 +17,18 @@ type fault struct {
 	choose chooser
 	// inject returns when the fault's cause is gone.
 	inject func(victim)
-	// isSlow is set if a node then waits a minute for its seat.
-	isSlow bool
+	// isOnlyInLongForm is set if a node then waits a minute for its seat, or if an act of the rival
+	// has the same fault.
+	isOnlyInLongForm bool
 }
 
 var faults = []fault{
-	{"the primary stands still", thePrimary, victim.pauseNode, false},
+	{"the primary stands still", thePrimary, victim.pauseNode, true},
 	{"the primary is cut off", thePrimary, victim.cutLink, false},
 	{"the primary hands over", thePrimary, victim.handOver, false},
 	{"a backup node is cut off", aBackup, victim.cutLink, false},
 	{"a link is thin and loses packets", anyone, victim.degradeLink, false},
-	{"an organisation restarts", noSurvivor, victim.restart, false},
+	{"an organisation restarts", noSurvivor, victim.restart, true},
 	{"a follower crashes", noSurvivor, victim.crashFollower, false},
 	{"a node crashes", noSurvivor, victim.crashNode, true},
 	{"an organisation loses power", noSurvivor, victim.cutPower, true},
@@ -52,7 +53,7 @@ func noSurvivor(primary, random int) int {
 
 func (c *consortium) runFault(f fault, lasts time.Duration) {
 	random := c.random.Int()
-	c.runEpisode(episode{Name: f.name, IsFault: true}, func(t *testing.T) {
+	c.runEpisode(&episode{Name: f.name, IsFault: true}, func(t *testing.T) {
 		primary := c.findPrimary(t)
 		o := c.orgs[f.choose(primary, random)]
 		t.Logf("%s: the victim is %s, and the primary is at %s",
@@ -100,7 +101,10 @@ func (v victim) degradeLink() {
 
 func (v victim) handOver() { v.On(v.t).Run("concordat node handover").Exits(0) }
 
-func (v victim) restart() {
+func (v victim) restart() { v.restartAfter(func() {}) }
+
+// restartAfter makes a change while the organisation's processes are stopped.
+func (v victim) restartAfter(change func()) {
 	v.signal("up", syscall.SIGINT)
 	poll(v.t, "up ends", func() error {
 		if !v.Node.HasExited() {
@@ -108,9 +112,9 @@ func (v victim) restart() {
 		}
 		return nil
 	})
-	code := v.Node.WaitExit()
-	v.c.startUp(v.organisation)
-	fixture.Equal(v.t, code, 0, "the exit code of up")
+	defer v.c.startUp(v.organisation)
+	fixture.Equal(v.t, v.Node.WaitExit(), 0, "the exit code of up")
+	change()
 }
 
 func (v victim) crashFollower() { v.crash("follow") }

@@ -1,7 +1,8 @@
 //go:build integration
 
 // Package hours runs five organisations over slow links, under a mixed load, with faults and votes.
-// The run writes records as it goes, and the verdict reads nothing but those.
+// One of them is a rival, which the others expel at the end. The run writes records as it goes, and
+// the verdict reads nothing but those.
 package hours
 
 import (
@@ -63,11 +64,14 @@ func TestHours(t *testing.T) {
 
 func run(t *testing.T, dir records) {
 	c := found(t, dir, rand.New(rand.NewPCG(*seed, 0)))
+	lasts := faultDuration
 	if *duration > 0 {
-		c.fillIdempotencyKeys(retainedKeys)
+		c.fillIdempotencyKeys(retainedKeys, maxKeyedWrites(*duration))
 	} else {
-		c.fillIdempotencyKeys(100)
+		c.fillIdempotencyKeys(100, 10)
+		lasts = shortFaultDuration
 	}
+	c.addInvoices()
 	c.start = time.Now()
 	fixture.Check(t, dir.add(planFile, plan{c.start, *duration, *seed, c.link}))
 	stopSampling := fixture.Background(t, c.sampleMachine)
@@ -77,13 +81,21 @@ func run(t *testing.T, dir records) {
 	} else {
 		c.runShortForm()
 	}
-	c.runEpisode(episode{Name: "the last jobs and events arrive"}, users.finish)
+	for c.actsDone < len(acts) {
+		c.runNextAct(lasts)
+	}
+	// The expulsion comes after the time whose trends count, so all of that time has five nodes.
+	for _, a := range lastActs {
+		c.runAct(a, lasts)
+	}
+	c.runEpisode(&episode{Name: "the last jobs and events arrive"}, users.finish)
 	stopSampling()
-	c.runEpisode(episode{Name: "the followers catch up"}, c.awaitFollowers)
+	c.runEpisode(&episode{Name: "the followers catch up"}, c.awaitFollowers)
 	c.keepLedger()
 }
 
 // runLongForm draws the faults without putting them back, so that both hours have the same mix.
+// After each fault comes either a vote or an act of the rival.
 func (c *consortium) runLongForm(duration time.Duration) {
 	var order []int
 	for i := range int(duration / faultInterval) {
@@ -98,15 +110,17 @@ func (c *consortium) runLongForm(duration time.Duration) {
 		order = order[1:]
 		if i%faultsPerVote == 0 {
 			c.runVote(proposals[i/faultsPerVote%len(proposals)])
+		} else {
+			c.runNextAct(faultDuration)
 		}
 	}
 	time.Sleep(duration - c.elapsed())
 }
 
-// runShortForm has each vote, and each fault that takes less than a minute.
+// runShortForm has each vote, and each quick fault that the rival's acts do not bring.
 func (c *consortium) runShortForm() {
 	for _, f := range faults {
-		if !f.isSlow {
+		if !f.isOnlyInLongForm {
 			c.runFault(f, shortFaultDuration)
 		}
 	}

@@ -39,12 +39,14 @@ type plan struct {
 	Link     wan.Link
 }
 
-// episode is a fault until all is well again, a vote, or a last check.
+// episode is a fault until all is well again, a vote, an act of the rival, or a last check.
 type episode struct {
 	Name       string
 	Begin, End time.Duration
 	IsFault    bool
 	Failed     bool
+	// Evidence says what showed that an act of the rival took place.
+	Evidence string `json:",omitempty"`
 }
 
 // wholeRun is the last episode, which a run that was interrupted lacks.
@@ -68,6 +70,15 @@ type answer struct {
 	Tx ledger.TxID `json:",omitzero"`
 	// Wrong says what the user could tell without the ledger, as that a proof does not verify.
 	Wrong string `json:",omitempty"`
+	// Bank is the organisation in whose name the user asked about an invoice.
+	Bank string `json:",omitempty"`
+}
+
+func (a answer) err() error {
+	if text := a.Wrong + a.Error; text != "" {
+		return errors.New(text)
+	}
+	return nil
 }
 
 func (r records) path(names ...string) string {

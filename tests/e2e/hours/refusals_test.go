@@ -3,6 +3,8 @@
 package hours
 
 import (
+	"encoding/binary"
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -56,15 +58,38 @@ func TestTheTrendRuleRefusesLeaksAndAcceptsNoise(t *testing.T) {
 
 func tx(seqno ledger.Seqno) ledger.TxID { return ledger.TxID{View: 2, Seqno: seqno} }
 
-// soundRecording has two hours of level samples, with each kind of answer in each minute.
+// entryOf returns an entry with a private part, and an empty public one.
+func entryOf(id ledger.TxID, private string) []byte {
+	le := binary.LittleEndian
+	public := le.AppendUint64(le.AppendUint64([]byte{byte(ledger.TypeWriteSet)}, id.Seqno), 0)
+	iv := le.AppendUint32(le.AppendUint64(nil, id.Seqno), uint32(id.View))
+	rest := slices.Concat(make([]byte, ledger.TagSize), iv,
+		le.AppendUint64(nil, uint64(len(public))), public, []byte(private))
+	return append(le.AppendUint64(nil, uint64(len(rest))<<16|1), rest...)
+}
+
+var paddedPart = strings.Repeat("0", 4096)
+
+// soundRecording has two hours of level samples, with each kind of answer in each minute. Each act
+// of the rival has one of the first minutes.
 func soundRecording() *recording {
 	r := &recording{
 		plan: plan{Duration: 2 * time.Hour}, ledger: new(history.Ledger),
 		episodes: []episode{{Name: "a fault", End: time.Minute, IsFault: true}, {Name: wholeRun}},
 	}
-	commit := func(key, value string) ledger.TxID {
+	for i, act := range slices.Concat(acts, lastActs) {
+		at := time.Duration(i) * time.Minute
+		r.episodes = append(r.episodes,
+			episode{Name: act.name, Begin: at, End: at + time.Minute, Evidence: "it was seen"})
+	}
+	appendEntry := func() ledger.TxID {
 		id := tx(r.ledger.Last() + 1)
 		r.ledger.IDs = append(r.ledger.IDs, id)
+		r.ledger.Entries = append(r.ledger.Entries, entryOf(id, paddedPart))
+		return id
+	}
+	commit := func(key, value string) ledger.TxID {
+		id := appendEntry()
 		r.ledger.Changes = append(r.ledger.Changes, history.Change{ID: id, Key: key, Value: value})
 		return id
 	}
@@ -88,8 +113,14 @@ func soundRecording() *recording {
 			history.Op{Kind: history.Write, Key: key, Value: value, Outcome: history.Committed})
 		add(event, commit(deliveredPrefix+"0", value), history.Op{Got: value})
 		commit(minuteRegister, value)
+		add(writeBeside, ordered, history.Op{Outcome: history.Committed})
+		ofInvoices := map[string]string{finance: financedNow, checkInvoice: heldByOther}
 		for _, call := range calls {
-			if call.name != order {
+			if got, ok := ofInvoices[call.name]; ok {
+				op := history.Op{Key: fmt.Sprint("invoice ", minute), Got: got, Outcome: history.Committed}
+				add(call.name, appendEntry(), op)
+				r.last(call.name).Bank = "the bank that says " + got
+			} else if call.name != order {
 				add(call.name, ordered, history.Op{Kind: history.ReadLatest, Key: key, Got: value})
 			}
 		}
@@ -116,7 +147,19 @@ func (r *recording) dropChange(key, value string) {
 func TestTheVerdictAcceptsASoundRun(t *testing.T) {
 	r := soundRecording()
 	r.answers = append(r.answers, answer{Name: "swap", Op: history.Op{Error: "in a fault"}, End: 1})
+	r.last(finance).Outcome = history.Unknown // it may have financed the invoice
 	fixture.SlicesEqual(t, judge(r).failures, nil)
+}
+
+func TestAnAnswerMayNotNameTheHolder(t *testing.T) {
+	const status = `{"invoice": "a/1", "status": "financed"`
+	a := &answer{Name: checkInvoice, Op: history.Op{Key: "a/1"}}
+	fixture.Returns(readInvoice(a, []byte(status+"}")))(t, heldByOther)
+	for _, body := range []string{
+		status + `, "bank": "bob"}`, `{"error": {"message": "a/1 is already financed, by bob."}}`,
+	} {
+		fixture.Fails(t, fixture.Err(readInvoice(a, []byte(body))), errWrong, body)
+	}
 }
 
 func TestTheVerdictRefuses(t *testing.T) {
@@ -126,7 +169,7 @@ func TestTheVerdictRefuses(t *testing.T) {
 		"which no client sent":                   func(r *recording) { r.ledger.Changes[0].Value = "invented" },
 		"not linearizable":                       func(r *recording) { r.last("linearizable read").Got = "7" },
 		`the ledger says "0"`:                    func(r *recording) { r.last(staleRead).Tx = tx(1) },
-		`the ledger says "1"`:                    func(r *recording) { r.last(provedRead).Tx = tx(4) },
+		`the ledger says "1"`:                    func(r *recording) { r.last(provedRead).Tx = tx(6) },
 		"2.999 was reported Committed": func(r *recording) {
 			*r.last("old receipt") = answer{Op: history.Op{Outcome: history.Committed}, Tx: tx(999)}
 		},
@@ -149,6 +192,23 @@ func TestTheVerdictRefuses(t *testing.T) {
 		"of its time has no samples": func(r *recording) { r.samples = r.samples[:len(r.samples)*9/10] },
 		"more sealed secrets":        func(r *recording) { r.samples[0].Values[sealedSecrets] = 1 },
 		"there are no samples":       func(r *recording) { r.Duration, r.samples = 0, nil },
+
+		"the run lacks this act":           func(r *recording) { r.episodes = r.episodes[:len(r.episodes)-1] },
+		"nothing shows that it took place": func(r *recording) { r.episodes[2].Evidence = "" },
+		"no write committed meanwhile":     func(r *recording) { r.episodes[3].End = r.episodes[3].Begin },
+		"a timeout beside a ballot": func(r *recording) {
+			at := r.episodes[5].Begin
+			r.answers = append(r.answers,
+				answer{Op: history.Op{Call: at, Error: "a timeout beside a ballot"}, End: at + 1})
+		},
+		"119 is financed by this call":    func(r *recording) { r.last(checkInvoice).Got = financedNow },
+		"119 is financed by this bank":    func(r *recording) { r.last(checkInvoice).Got = heldBySelf },
+		"119 is not financed":             func(r *recording) { r.last(checkInvoice).Got = notFinanced },
+		"119 is financed by another bank": func(r *recording) { r.last(finance).Outcome = "" },
+		"the telling size 3":              func(r *recording) { r.ledger.Entries[3] = entryOf(tx(4), "yes") },
+		"shows its invoice": func(r *recording) {
+			r.ledger.Entries[3] = entryOf(tx(4), seller+paddedPart[len(seller):])
+		},
 	} {
 		r := soundRecording()
 		spoil(r)

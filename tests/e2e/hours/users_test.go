@@ -9,12 +9,15 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"concordat/ledger/base/retry"
+	"concordat/ledger/padding"
 	"concordat/node/client"
 	"concordat/tests/fixture"
 )
@@ -27,19 +30,25 @@ const (
 	eventsPerProof  = 4
 	// retainedKeys is how many idempotency keys a service retains.
 	retainedKeys = 100_000
+	// keyedCalls is how many calls of a round store a key: two swaps, an order and a financing.
+	keyedCalls = 4
+	// probeIndex is that of the user whose calls belong to the rival's acts.
+	probeIndex = 5
 )
 
-// user calls the app through the client library, and reads its own events.
+// user calls the app through the client library, and reads its own events. It asks about invoices
+// in the name of a bank, whose events go to another account and so hold up none of its own.
 type user struct {
-	c       *consortium
-	index   int
-	trusted []byte
+	c         *consortium
+	index     int
+	bankIndex int
+	trusted   []byte
 
 	// These belong to the goroutine that calls.
-	client *client.Client
-	random *rand.Rand
-	sent   int
-	swaps  []answer // the committed ones
+	client, bank *client.Client
+	random       *rand.Rand
+	sent         int
+	swaps        []answer // the committed ones
 
 	// ordered and delivered have the values of committed orders, and of events.
 	ordered, delivered sync.Map
@@ -50,21 +59,43 @@ type users struct {
 	stopCalls, stopEvents func()
 }
 
-// connect returns a client of all nodes that begins with that of the user's organisation. Users
-// reach the nodes without a link.
+// connect returns a client of all nodes that begins with that of the user's organisation.
 func (c *consortium) connect(index int) (*client.Client, error) {
+	return c.connectTo(c.beginningWith(index), c.orgs[index], "user")
+}
+
+func (c *consortium) beginningWith(index int) []organisation {
+	return slices.Concat(c.orgs[index:], c.orgs[:index])
+}
+
+// connectTo returns a client with a key from an organisation's folder. Users reach the nodes
+// without a link.
+func (c *consortium) connectTo(nodes []organisation, o organisation,
+	key string) (*client.Client, error) {
 	var urls []string
-	for i := range c.orgs {
-		urls = append(urls, "https://"+c.orgs[(index+i)%len(c.orgs)].Address)
+	for _, node := range nodes {
+		urls = append(urls, "https://"+node.Address)
 	}
-	o := c.orgs[index]
 	return client.Connect(urls, o.Path("ca_cert.pem"),
-		client.Certificate(o.Path("user_cert.pem"), o.Path("user_privk.pem")))
+		client.Certificate(o.Path(key+"_cert.pem"), o.Path(key+"_privk.pem")))
+}
+
+// maxKeyedWrites returns how many keys the users would store if their calls took no time.
+func maxKeyedWrites(during time.Duration) int64 {
+	return int64(during/meanPause) * keyedCalls * int64(len(names)) / int64(len(calls))
 }
 
 // fillIdempotencyKeys ages the service: its state grows until each new key displaces an old one.
-func (c *consortium) fillIdempotencyKeys(count int64) {
-	const writers = 8
+// It runs before the app is confidential, since padding all those rows and entries would take
+// hundreds of megabytes. The oldest keys, which the run displaces, get responses of the padded
+// size.
+func (c *consortium) fillIdempotencyKeys(count, displaced int64) {
+	const (
+		writers = 8
+		// responseOverhead is about what a stored response takes beside its body.
+		responseOverhead = 1000
+	)
+	large := []byte(strings.Repeat("0", padding.Default.Response-responseOverhead))
 	node := fixture.Must(c.connect(c.findPrimary(c.t)))(c.t)
 	defer node.Close()
 	var sent atomic.Int64
@@ -74,10 +105,13 @@ func (c *consortium) fillIdempotencyKeys(count int64) {
 			path := fmt.Sprint("/app/filler/", i)
 			for n := sent.Add(1); n <= count; n = sent.Add(1) {
 				// Do does not wait for the commit. Submit outlasts a busy node and an election.
-				key := fmt.Sprint("filler-", n)
-				a, err := node.Do(c.t.Context(), "POST", path, http.Header{"Idempotency-Key": {key}}, nil)
+				key, body := fmt.Sprint("filler-", n), large
+				if n > displaced {
+					body = nil
+				}
+				a, err := node.Do(c.t.Context(), "POST", path, http.Header{"Idempotency-Key": {key}}, body)
 				if err != nil || a.Err() != nil {
-					_, err = node.Submit(c.t.Context(), "POST", path, nil)
+					_, err = node.Submit(c.t.Context(), "POST", path, body)
 				}
 				if err != nil {
 					c.t.Error(key, err)
@@ -90,11 +124,16 @@ func (c *consortium) fillIdempotencyKeys(count int64) {
 }
 
 func (c *consortium) startUsers(seed uint64) (list users) {
-	for i, o := range c.orgs {
-		list.all = append(list.all, &user{
-			c: c, index: i, trusted: fixture.File(c.t, o.Path("ca_cert.pem")),
-			random: rand.New(rand.NewPCG(seed, uint64(i+1))),
-		})
+	newUser := func(i int) *user {
+		return &user{
+			c: c, index: i, bankIndex: i % len(c.honest()),
+			trusted: fixture.File(c.t, c.orgs[0].Path("ca_cert.pem")),
+			random:  rand.New(rand.NewPCG(seed, uint64(i+1))),
+		}
+	}
+	c.probe = newUser(probeIndex)
+	for i := range c.orgs {
+		list.all = append(list.all, newUser(i))
 	}
 	start := func(run func(*user, context.Context) error) (stop func()) {
 		return fixture.Background(c.t, func(ctx context.Context) {
@@ -131,6 +170,10 @@ func (u *user) keepCalling(ctx context.Context) (err error) {
 		if u.client, err = u.c.connect(u.index); err != nil {
 			return err
 		}
+		u.bank, err = u.c.connectTo(u.c.beginningWith(u.index), u.c.orgs[u.bankIndex], "member")
+		if err != nil {
+			return err
+		}
 		for round := 0; round < roundsPerClient && ctx.Err() == nil; round++ {
 			for _, call := range calls {
 				u.record(call.name, func(ctx context.Context, a *answer) error {
@@ -140,6 +183,7 @@ func (u *user) keepCalling(ctx context.Context) (err error) {
 			}
 		}
 		u.client.Close()
+		u.bank.Close()
 	}
 	return nil
 }
@@ -150,7 +194,7 @@ var errWrong = errors.New("the answer is wrong")
 // callTimeout is the library's default.
 const callTimeout = time.Minute
 
-func (u *user) record(name string, call func(context.Context, *answer) error) {
+func (u *user) record(name string, call func(context.Context, *answer) error) answer {
 	ctx, cancel := context.WithTimeout(u.c.t.Context(), callTimeout)
 	defer cancel()
 	a := answer{Name: name}
@@ -162,6 +206,7 @@ func (u *user) record(name string, call func(context.Context, *answer) error) {
 	}
 	a.End = u.c.elapsed()
 	fixture.NoError(u.c.t, u.c.records.add(answersFile, a))
+	return a
 }
 
 // readEvents uses one client for the whole run.

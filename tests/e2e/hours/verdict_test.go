@@ -12,6 +12,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/tests/robustness/history"
 )
 
 // minTrendDuration is the shortest run whose trends count. In the first hour caches fill.
@@ -36,6 +37,7 @@ func judge(r *recording) *verdict {
 	v.report("seed %d, links of %v Mbit/s and %s, %d transactions",
 		r.Seed, r.Link.Mbit, r.Link.RoundTrip, r.ledger.Last())
 	v.judgeEpisodes(r.episodes)
+	v.judgeActs(r)
 	v.judgeCalls(r)
 	if err := checkAgreement(r.answers, r.ledger); err != nil {
 		v.fail("%v", err)
@@ -62,6 +64,34 @@ func (v *verdict) judgeEpisodes(episodes []episode) {
 	v.report("\n%-50s %6s %10s", "episode", "count", "longest, s")
 	for _, name := range slices.Sorted(maps.Keys(count)) {
 		v.report("%-50s %6d %10.0f", name, count[name], longest[name].Seconds())
+	}
+}
+
+// judgeActs demands that the rival did each act, and that a write of the others committed each time
+// while it was in force. The agreement of that write with the ledger is judged with all others.
+func (v *verdict) judgeActs(r *recording) {
+	v.report("")
+	for _, act := range slices.Concat(acts, lastActs) {
+		evidence := ""
+		for _, e := range r.episodes {
+			if e.Name != act.name {
+				continue
+			}
+			at := e.Begin.Round(time.Second)
+			if evidence = e.Evidence; evidence == "" {
+				v.fail("%s, at %s: nothing shows that it took place", e.Name, at)
+			}
+			if !slices.ContainsFunc(r.answers, func(a answer) bool {
+				return a.Name == writeBeside && a.Outcome == history.Committed &&
+					a.Call >= e.Begin && a.End <= e.End
+			}) {
+				v.fail("%s, at %s: no write committed meanwhile", e.Name, at)
+			}
+		}
+		if evidence == "" {
+			v.fail("%s: the run lacks this act", act.name)
+		}
+		v.report("%s: %s", act.name, evidence)
 	}
 }
 
@@ -140,7 +170,7 @@ func (v *verdict) judgeSealedSecrets(r *recording) {
 type seriesName struct{ of, measure string }
 
 // judgedSeries lists what must not grow. A restart empties a node's memory and its state folder,
-// so those count only for the survivors.
+// so those count only for the survivors. The rival changes its own files.
 func judgedSeries() (list []seriesName) {
 	for _, measure := range []string{liveHeap, residentMemory, descriptors, goroutines} {
 		for _, role := range roles {
@@ -153,7 +183,7 @@ func judgedSeries() (list []seriesName) {
 		list = append(list, seriesName{name, stateFiles})
 	}
 	for _, measure := range []string{snapshotFiles, followerState, otherFiles, otherFileCount} {
-		for _, name := range names {
+		for _, name := range names[:rivalIndex] {
 			list = append(list, seriesName{name, measure})
 		}
 	}

@@ -1,5 +1,6 @@
 // The app has a fixed number of rows, and its events expire. So its state does not grow.
 // The registers are public, so that the test can read them in the ledger.
+// The run adds the sample js-apps/invoices, whose endpoint serves the events.
 const REGISTERS = "public:registers";
 const DELIVERY_DELAY_MS = 2000;
 const KEEP_SECONDS = 600;
@@ -57,11 +58,7 @@ export function countMinute({ body }) {
   return {};
 }
 
-export function admitReader() {
-  return {};
-}
-
-export function fill({ params }) {
+export function fill({ params, body }) {
   set("filler", params.key, "");
-  return { body: { got: params.key } };
+  return { body: { got: body.text() } };
 }
