@@ -6,6 +6,7 @@ import (
 	"math"
 	"runtime"
 	"runtime/metrics"
+	"slices"
 	"strings"
 	"testing"
 
@@ -20,21 +21,28 @@ const (
 	blockAllocator = "/internal/cache.Alloc"
 )
 
-// maxBlockCache is the limit of that cache under the smallest budget.
+// segmentAllocators make the record that Raft's log keeps of each signed segment. The log retains
+// core.MaxLogSegments of them, and so fills for about nine hours under this load.
+var segmentAllocators = []string{"core.(*Core).appendProposed", "core.(*Core).prepareEntry"}
+
+// maxBlockCache is the limit of the cache of blocks under the smallest budget.
 var maxBlockCache = float64(budget.NewPlan(math.MaxInt64, 0).BlockCache)
 
 // measureLiveHeap returns the bytes that this process holds, without Pebble's cache of blocks. That
-// cache empties at compactions and fills at elections, so it is never level.
+// cache empties at compactions and fills at elections, so it is never level. The records of Raft's
+// log are left out too.
 func measureLiveHeap() float64 {
 	// A collection that starts by itself mostly does so while a large buffer is in use.
 	runtime.GC()
 	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(heap)
-	return float64(heap[0].Value.Uint64()) - min(estimateLiveBytes(blockAllocator), maxBlockCache)
+	blocks := min(estimateLiveBytes(below(blockAllocator)), maxBlockCache)
+	segments := estimateLiveBytes(within(segmentAllocators...))
+	return float64(heap[0].Value.Uint64()) - blocks - segments
 }
 
-// estimateLiveBytes returns what the heap profile has below functions with a name that ends so.
-func estimateLiveBytes(function string) (sum float64) {
+// estimateLiveBytes returns what the heap profile has for some stacks.
+func estimateLiveBytes(selects func(stack []string) bool) (sum float64) {
 	var records []runtime.MemProfileRecord
 	n, isWhole := 0, false
 	for !isWhole {
@@ -42,7 +50,7 @@ func estimateLiveBytes(function string) (sum float64) {
 		n, isWhole = runtime.MemProfile(records, false)
 	}
 	for _, r := range records[:n] {
-		if r.InUseObjects() > 0 && hasCaller(r.Stack(), function) {
+		if r.InUseObjects() > 0 && selects(functionsOf(r.Stack())) {
 			size := float64(r.InUseBytes() / r.InUseObjects())
 			chanceOfSample := 1 - math.Exp(-size/float64(runtime.MemProfileRate))
 			sum += float64(r.InUseBytes()) / chanceOfSample
@@ -51,15 +59,30 @@ func estimateLiveBytes(function string) (sum float64) {
 	return sum
 }
 
-func hasCaller(stack []uintptr, function string) bool {
+// functionsOf returns the names of the functions outside Go's runtime, the innermost first.
+func functionsOf(stack []uintptr) (functions []string) {
 	frames := runtime.CallersFrames(stack)
 	for more := true; more; {
 		var frame runtime.Frame
-		if frame, more = frames.Next(); strings.HasSuffix(frame.Function, function) {
-			return true
+		if frame, more = frames.Next(); !strings.HasPrefix(frame.Function, "runtime.") {
+			functions = append(functions, frame.Function)
 		}
 	}
-	return false
+	return functions
+}
+
+// below selects what a function with a name that ends so has allocated, with all that it calls.
+func below(function string) func([]string) bool {
+	isIt := func(name string) bool { return strings.HasSuffix(name, function) }
+	return func(stack []string) bool { return slices.ContainsFunc(stack, isIt) }
+}
+
+// within selects only what such functions have allocated themselves.
+func within(functions ...string) func([]string) bool {
+	return func(stack []string) bool {
+		innermost := stack[:min(len(stack), 1)]
+		return slices.ContainsFunc(functions, func(f string) bool { return below(f)(innermost) })
+	}
 }
 
 //go:noinline
@@ -77,8 +100,11 @@ func TestTheLiveHeapHasALeakAndNoGarbage(t *testing.T) {
 	allocateBlocks(5000)
 	leak := allocateBlocks(5000)
 	isAbout20MB := func(bytes float64) bool { return bytes > 17e6 && bytes < 24e6 }
-	grown, estimate := measureLiveHeap()-before, estimateLiveBytes(".allocateBlocks")
+	grown, estimate := measureLiveHeap()-before, estimateLiveBytes(within(".allocateBlocks"))
 	fixture.Equal(t, isAbout20MB(grown), true, "the heap grew by", grown)
 	fixture.Equal(t, isAbout20MB(estimate), true, "the profile has", estimate)
+	const caller = ".TestTheLiveHeapHasALeakAndNoGarbage"
+	fixture.Equal(t, isAbout20MB(estimateLiveBytes(below(caller))), true, "below the caller")
+	fixture.Equal(t, estimateLiveBytes(within(caller)) < 1e6, true, "within the caller")
 	runtime.KeepAlive(leak)
 }
