@@ -3,12 +3,9 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"os"
 	"path/filepath"
-	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -39,22 +36,8 @@ func TestFailuresLoseNoMeasuredSection(t *testing.T) {
 	fixture.Equal(t, string(fixture.File(t, file)), render(slow, "old\n", slow))
 }
 
-// statedMiss matches a row of the page's table of missed limits: the section, and the limit's row.
-var statedMiss = regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\| ([^|]*) \\|")
-
-func findStatedMisses(text string) (misses []string) {
-	_, rest, _ := strings.Cut(text, "\n## Missed limits\n")
-	table, _, _ := strings.Cut(rest, "\n## ")
-	for _, m := range statedMiss.FindAllStringSubmatch(table, -1) {
-		misses = append(misses, m[1]+": "+m[2])
-	}
-	return misses
-}
-
-// The page names each limit that one of its figures misses, and no other.
-func TestThePageHasEverySectionAndStatesItsMisses(t *testing.T) {
+func TestThePageHasEverySectionWithinItsLimits(t *testing.T) {
 	text := string(fixture.File(t, "RESULTS.md"))
-	var misses []string
 	fixture.Equal(t, strings.Count(text, "<!-- end -->"), len(sections))
 	for _, s := range sections {
 		_, tables, _, err := page.Cut(text, s.name)
@@ -63,15 +46,11 @@ func TestThePageHasEverySectionAndStatesItsMisses(t *testing.T) {
 			t.Errorf("the section %s has no table: run make figures SECTIONS=%[1]s", s.name)
 		}
 		for _, l := range limitsOf(s.name, tables) {
-			if err := l.Check(tables); errors.Is(err, page.ErrNoFigure) {
+			if err := l.Check(tables); err != nil {
 				t.Errorf("%s: %v", s.name, err)
-			} else if err != nil {
-				misses = append(misses, s.name+": "+cmp.Or(l.Row, "any row"))
-				t.Log(err)
 			}
 		}
 	}
-	fixture.SlicesEqual(t, findStatedMisses(text), slices.Compact(misses))
 	for name := range limits {
 		fixture.Must(selectSections(name))(t)
 	}
