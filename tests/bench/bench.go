@@ -91,8 +91,14 @@ func defaultScenarios() []scenario {
 		{threeNodes, serviceOptions{nodes: groupSize}, nil, []benchRow{
 			writeRow(nativeWrite, manyConns[0], pipelined),
 			committedWriteRow(committedWrite, lightLoad),
-			{name: "CPU of a backup", figure: measureBackupCPU(manyConns[0]), unit: "× the primary's"},
-			{name: "CPU of a backup, pipelined", figure: measureBackupCPU(pipelined), unit: "× the primary's"},
+			{
+				name: "CPU of a backup node", figure: measureBackupCPU(manyConns[0]),
+				unit: "× the primary's",
+			},
+			{
+				name: "CPU of a backup node, pipelined", figure: measureBackupCPU(pipelined),
+				unit: "× the primary's",
+			},
 			{name: "rate of catching up", figure: measureCatchUp, unit: "× that of writes"},
 			{name: "primary killed, until the first write", figure: measureFailover(""), unit: "election timeouts"},
 		}},

@@ -73,7 +73,7 @@ var limits = map[string][]page.Limit{
 		{Row: "bytes on all links", Column: "ratio", Most: 2.6},
 		{Row: "large writes", Column: "ratio", Most: 1.55},
 		{Row: "light client at the primary", Column: "Concordat", Most: 1.1},
-		{Row: "light client at a backup", Column: "Concordat", Most: 2.15},
+		{Row: "light client at a backup node", Column: "Concordat", Most: 2.15},
 		{Row: "small writes on 512", Column: "Concordat", Least: 0.5},
 		{Row: "small writes on 512", Column: "ratio", Least: 0.85},
 		{Row: "flood of", Column: "another's write, s", Most: 5},

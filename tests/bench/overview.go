@@ -62,8 +62,8 @@ func drawOverview(text string) (string, error) {
 		ours("loopback", p.read("three-nodes", scripted+" | 1 |", "p50 ms")),
 		ours("between sites, at the primary", siteLatency(lightAtPrimaryRow, concordatName)),
 		etcd("between sites, at the primary", siteLatency(lightAtPrimaryRow, "etcd")),
-		ours("between sites, at a backup", siteLatency(lightAtBackupRow, concordatName)),
-		etcd("between sites, at a backup", siteLatency(lightAtBackupRow, "etcd")),
+		ours("between sites, at a backup node", siteLatency(lightAtBackupRow, concordatName)),
+		etcd("between sites, at a backup node", siteLatency(lightAtBackupRow, "etcd")),
 	}}
 	caption := fmt.Sprintf("Concordat runs an app in JavaScript. Emulated links of %g Mbit/s and a round trip of %d ms join the sites.",
 		siteLink.Mbit, siteLink.RoundTrip.Milliseconds())

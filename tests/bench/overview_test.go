@@ -38,7 +38,7 @@ func TestTheReadmesPlotConvertsRoundTrips(t *testing.T) {
 | committed writes | Concordat | etcd |
 |---|---|---|
 | light client at the primary: round trips | 1 | 1.5 |
-| light client at a backup: round trips | 2 | 3 |
+| light client at a backup node: round trips | 2 | 3 |
 <!-- end -->
 `
 	rest := fixture.Must(drawOverview(text))(t)

@@ -39,7 +39,7 @@ func (r sectionRun) printProfile(w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	page.Head(w, "% of the CPU", "the primary", "a backup")
+	page.Head(w, "% of the CPU", "the primary", "a backup node")
 	var earlier []string
 	for _, part := range profileParts {
 		const share = `accounting for \w+, #%`

@@ -20,7 +20,7 @@ const (
 	opRead         = "read"
 	opLinearRead   = "linearizable read"
 	tokenWrite     = "write, by token"
-	forwardedWrite = "write, forwarded by a backup"
+	forwardedWrite = "write, forwarded by a backup node"
 )
 
 // Names of scenarios, for ratios.
@@ -138,7 +138,7 @@ func everydayScenarios() []scenario {
 			request: writeRequests("/app/bench-token/", valueSize, ""),
 		}}},
 		{"", three, nil, []benchRow{{
-			name: "write forwarded by a backup", shapes: manyConns, atBackup: true,
+			name: "write forwarded by a backup node", shapes: manyConns, atBackup: true,
 			request: writeRequests("/app/bench/", valueSize, ""),
 		}}},
 		{"", one, prefillKeys(10_000), []benchRow{{

@@ -108,7 +108,7 @@ func startEtcdOn(hosts sick.Hosts) (*patient, error) {
 
 func (r sectionRun) printPauses(w io.Writer, patients ...*patient) error {
 	for _, atPrimary := range []bool{true, false} {
-		head := []string{"pause in commits, s: at a backup"}
+		head := []string{"pause in commits, s: at a backup node"}
 		if atPrimary {
 			head[0] = "pause in commits, s: at the primary"
 		}

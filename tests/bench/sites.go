@@ -25,7 +25,7 @@ var (
 // The README's plot shows the first two rows.
 const (
 	lightAtPrimaryRow = "light client at the primary: round trips"
-	lightAtBackupRow  = "light client at a backup: round trips"
+	lightAtBackupRow  = "light client at a backup node: round trips"
 	smallWritesRow    = "small writes on 512 connections ÷ one each round trip"
 	siteConnections   = 512
 )
@@ -53,8 +53,8 @@ func (r sectionRun) printSites(w io.Writer) error {
 		},
 			siteRow{"flood of large writes at the primary", r.measureFlood(sites.LargeValue, 32, false)},
 			siteRow{"flood of small writes at the primary", r.measureFlood(sites.SmallValue, 256, false)},
-			siteRow{"flood of large writes at a backup", r.measureFlood(sites.LargeValue, 32, true)},
-			siteRow{"flood of small writes at a backup", r.measureFlood(sites.SmallValue, 256, true)}))
+			siteRow{"flood of large writes at a backup node", r.measureFlood(sites.LargeValue, 32, true)},
+			siteRow{"flood of small writes at a backup node", r.measureFlood(sites.SmallValue, 256, true)}))
 }
 
 // printSiteRows prints a table of the selected rows. It goes on after one that fails.

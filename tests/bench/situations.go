@@ -21,7 +21,7 @@ func specialScenarios() []scenario {
 	light := visits("write, a new connection each, P-256 key")
 	light.dial = dialReconnectingP256
 	stale := benchRow{
-		name: "read at a backup", shapes: manyConns, request: readRequests(""), atBackup: true,
+		name: "read at a backup node", shapes: manyConns, request: readRequests(""), atBackup: true,
 	}
 	backup := withCommitWait(writeRow(forwardedWrite, manyConns...))
 	backup.atBackup = true

@@ -55,7 +55,8 @@ func (r sectionRun) printStory(w io.Writer) error {
 			storyRow{storySitesRow, r.compareStory(distant)},
 			storyRow{storyP256Row, r.compareStory(p256)}),
 		r.printStoryRows(w, []string{
-			"cost", "the primary, µs CPU", "a backup, µs CPU", "bytes on all links", "bytes of ledger",
+			"cost", "the primary, µs CPU", "a backup node, µs CPU", "bytes on all links",
+			"bytes of ledger",
 		}, storyRow{storyCostRow, r.measureInvoiceCost}),
 		r.printStoryRows(w, []string{"one bank at the primary", "a second", "÷ a second", "ratio"},
 			storyRow{storyReleaseRow, r.compareWithRelease},
