@@ -28,7 +28,7 @@ spec:
         oldObject.metadata.?annotations[?'concordat/shrink-to'].orValue('') == string(variables.replicas)
       message: 'fewer pods could take the quorum away: see "Scale up or down" in docs/spec/chart.md'
     - expression: variables.isScale || object.spec.updateStrategy.type == 'OnDelete'
-      message: 'a rolling update could take the quorum away: see "From the chart of 0.5.0" in docs/KUBERNETES.md'
+      message: 'a rolling update could take the quorum away: see "From the chart of 0.5.0" in CHANGELOG.md'
     - expression: >-
         variables.isScale ||
         object.spec.template.metadata.?annotations[?'concordat/config'].hasValue() ||
