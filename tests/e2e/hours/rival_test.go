@@ -43,6 +43,7 @@ var acts = []act{
 	{"the rival's ballot exhausts its budget", rival.castHungryBallot, false},
 	{"the rival forges reports of a backup", rival.forgeReports, false},
 	{"the rival starts from an old disk", rival.startFromOldDisk, true},
+	{"the rival leads with a wrong clock", rival.leadWithWrongClock, false},
 }
 
 // lastActs end each run, in this order.
@@ -202,12 +203,16 @@ func (r rival) startFromOldDisk() string {
 	return fmt.Sprintf("its disk ended by %s, and its node caught up to %s", r.c.copiedAt, last)
 }
 
-func (r rival) leadAndStandStill() string {
+func (r rival) takeLead() {
 	poll(r.t, "the rival leads", func() error {
 		takeBack := r.offerLead()
 		takeBack()
 		return r.checkLeads(true)
 	})
+}
+
+func (r rival) leadAndStandStill() string {
+	r.takeLead()
 	end := time.Now().Add(r.duration)
 	r.signal("node", syscall.SIGSTOP)
 	defer r.signal("node", syscall.SIGCONT)
