@@ -157,6 +157,31 @@ func TestEveryReleasedFlagIsAccepted(t *testing.T) {
 	}
 }
 
+// A version without -dev is a release, and so promises all commands and flags that its help shows.
+func TestAReleaseListsAllItsFlags(t *testing.T) {
+	listed := map[string][]string{}
+	for line := range strings.Lines(string(fixture.File(t, "testdata", "released-flags.txt"))) {
+		path, _, _ := strings.Cut(strings.TrimSpace(line), " -")
+		listed[path] = strings.Fields(line)
+	}
+	var missing []string
+	visitCommands(Commands(), func(c *cobra.Command) {
+		path := c.CommandPath()
+		if listed[path] == nil && !c.Hidden {
+			missing = append(missing, path)
+		}
+		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			if !c.Hidden && !f.Hidden && f.Name != "help" && !slices.Contains(listed[path], "--"+f.Name) {
+				missing = append(missing, path+" --"+f.Name)
+			}
+		})
+	})
+	if len(missing) > 0 && !strings.HasSuffix(Version, "-dev") {
+		t.Errorf("add these to released-flags.txt, or end the version with -dev:\n%s",
+			strings.Join(missing, "\n"))
+	}
+}
+
 func TestAnEarlierNameSetsItsFlagSilently(t *testing.T) {
 	for path, present := range renamedFlags {
 		for earlier, name := range present {
