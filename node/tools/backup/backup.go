@@ -65,6 +65,9 @@ const (
 	waitingName    = "snapshot.waiting"
 )
 
+// DataFolders are the folders of a backup or a follower that may have any number of files.
+var DataFolders = []string{ledgerFolder, snapshotFolder, modelFolder, keyringDir, damagedFolder}
+
 const (
 	// saveAfterBytes is the number of bytes of chunks after which backup.json is written again.
 	saveAfterBytes = 64 << 20

@@ -56,9 +56,11 @@ func replaceFile(dir, name string, content []byte) error {
 // maxFolderFiles bounds the names that are read of one folder, and the files found in all.
 const maxFolderFiles = 1024
 
-// listJSONFiles returns the JSON files in a folder, and in its folders down to a depth. With an
-// error it returns those that it found.
-func listJSONFiles(dir string, depth int) (files []string, err error) {
+var errTooManyFiles = fmt.Errorf("more than %d files: not all are read", maxFolderFiles)
+
+// listJSONFiles returns the JSON files in a folder, and in its folders down to a depth, except in
+// the skipped ones. With an error it returns those that it found.
+func listJSONFiles(dir string, depth int, skipped ...string) (files []string, err error) {
 	f, err := os.OpenFile(dir, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
@@ -71,15 +73,17 @@ func listJSONFiles(dir string, depth int) (files []string, err error) {
 	for _, e := range entries {
 		switch path := filepath.Join(dir, e.Name()); {
 		case strings.HasPrefix(e.Name(), ".") || len(files) > maxFolderFiles:
-		case e.IsDir() && depth > 0:
+		case e.IsDir() && depth > 0 && !slices.Contains(skipped, e.Name()):
 			below, errBelow := listJSONFiles(path, depth-1)
-			files, err = append(files, below...), cmp.Or(err, errBelow)
+			if files = append(files, below...); err == nil || errors.Is(errBelow, errTooManyFiles) {
+				err = errBelow
+			}
 		case e.Type().IsRegular() && strings.HasSuffix(path, ".json"):
 			files = append(files, path)
 		}
 	}
 	if max(len(entries), len(files)) > maxFolderFiles {
-		err = fmt.Errorf("%s has more than %d files: not all are read", dir, maxFolderFiles)
+		err = fmt.Errorf("%s has %w", dir, errTooManyFiles)
 	}
 	slices.Sort(files)
 	return files, err

@@ -180,7 +180,11 @@ func ReadRoots(path string) (roots []*witness.Root, err error) {
 		return nil, err
 	}
 	if root, err := m.rootWithCheckpoints(); err == nil {
-		return append([]*witness.Root{root}, FindOtherRoots(path)...), nil
+		others, err := FindOtherRoots(path)
+		if err != nil {
+			return nil, err
+		}
+		return append([]*witness.Root{root}, others...), nil
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
@@ -206,8 +210,12 @@ func ReadRoots(path string) (roots []*witness.Root, err error) {
 
 // FindOtherRoots returns the roots in a folder that looks like a follower's or a backup, without
 // that follower's own. Anybody can make a shared folder look so, and must hide no root by that.
-func FindOtherRoots(dir string) (roots []*witness.Root) {
-	files, _ := listJSONFiles(dir, 1) // there are none in a file
+func FindOtherRoots(dir string) (roots []*witness.Root, err error) {
+	// Other errors hide nothing: dir may be a file, or have a folder such as lost+found.
+	files, err := listJSONFiles(dir, 1, backup.DataFolders...)
+	if errors.Is(err, errTooManyFiles) {
+		return nil, err
+	}
 	for _, file := range files {
 		if !mayBeRoot(file) || file == MemoryIn(dir).File() {
 			continue
@@ -216,7 +224,7 @@ func FindOtherRoots(dir string) (roots []*witness.Root) {
 			roots = append(roots, r)
 		}
 	}
-	return roots
+	return roots, nil
 }
 
 func mayBeRoot(file string) bool {

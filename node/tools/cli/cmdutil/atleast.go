@@ -1,12 +1,15 @@
 package cmdutil
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
+	"slices"
 
 	"concordat/ledger"
 	"concordat/ledger/witness"
+	"concordat/node/recovery/lineage"
 	"concordat/node/tools/backup"
 	"concordat/node/tools/follow"
 )
@@ -26,10 +29,11 @@ func ReadAtLeast(known string) (ledger.TxID, []*witness.Root, error) {
 	}
 	if backup.IsBackupDir(known) {
 		id, err := backup.ClaimedEnd(context.Background(), backup.Dir(known))
-		if err != nil {
+		roots, errRoots := follow.FindOtherRoots(known)
+		if err := cmp.Or(err, errRoots); err != nil {
 			return id, nil, fmt.Errorf("--at-least %s: %w", known, err)
 		}
-		return id, follow.FindOtherRoots(known), nil
+		return id, roots, nil
 	}
 	roots, err := follow.ReadRoots(known)
 	if err != nil {
@@ -38,19 +42,30 @@ func ReadAtLeast(known string) (ledger.TxID, []*witness.Root, error) {
 	return ledger.TxID{}, roots, nil
 }
 
-// ReadAtLeastID is ReadAtLeast for a command that looks for one transaction. Of several roots of
-// one service, it returns the id with the highest seqno. The seqnos of different services, or of a
-// backup and a root, may be of different histories, so that none stands for the others.
+// ReadAtLeastID is ReadAtLeast for a command that looks for one transaction. Of the roots and
+// checkpoints of one service it returns the latest, whose history has all that was committed before
+// it. Those of different services, or a backup and a root, may be of different histories, so that
+// none stands for the others.
 func ReadAtLeastID(known string) (ledger.TxID, error) {
 	id, roots, err := ReadAtLeast(known)
 	hasBackup := !id.IsZero()
-	for _, root := range roots {
-		if hasBackup || root.Service != roots[0].Service {
-			return ledger.TxID{}, Usagef("--at-least %s has roots of several services, or a backup and roots: name the file of one root that you trust", known)
+	for _, c := range listCheckpoints(roots) {
+		if hasBackup || c.Service != roots[0].Service {
+			return ledger.TxID{}, Usagef("--at-least %s names %s and %s, which are of different services, or of a backup and a root: give the id that you trust, or remove the outdated file", known, id, c.ID)
 		}
-		if root.ID.Seqno > id.Seqno {
-			id = root.ID
+		if lineage.Later(c.ID, id) {
+			id = c.ID
 		}
 	}
 	return id, err
+}
+
+// listCheckpoints returns the service and the transaction of each root, and of each of its
+// checkpoints that tells of a commit.
+func listCheckpoints(roots []*witness.Root) (list []witness.Checkpoint) {
+	for _, root := range roots {
+		list = append(list, witness.Checkpoint{Service: root.Service, ID: root.ID})
+		list = append(list, root.Checkpoints()...)
+	}
+	return slices.DeleteFunc(list, func(c witness.Checkpoint) bool { return c.Voted })
 }

@@ -18,6 +18,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/keys"
 	"concordat/node/client/credential"
+	"concordat/node/recovery/lineage"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/recoveryplan"
 )
@@ -117,10 +118,10 @@ func (f *planFlags) loadOptions() (o recoveryplan.Options, err error) {
 	return o, nil
 }
 
-// addKnownCommit adds a value of --at-least. Of several ids the highest counts.
+// addKnownCommit adds a value of --at-least. Of several ids the latest counts.
 func addKnownCommit(o *recoveryplan.Options, known string) error {
 	id, roots, err := cmdutil.ReadAtLeast(known)
-	if id.Seqno > o.AtLeast.Seqno {
+	if lineage.Later(id, o.AtLeast) {
 		o.AtLeast = id
 	}
 	o.Roots = append(o.Roots, roots...)
