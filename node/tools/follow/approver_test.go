@@ -102,6 +102,24 @@ func TestAFollowerThatIsBehindCatchesUpAndApproves(t *testing.T) {
 	fixture.Equal(t, len(rememberedCheckpoints(t, o)), 0)
 }
 
+// A busy machine or a slow link can keep a follower behind an opening for many seconds.
+func TestAFollowerMayLagBehindAnOpeningUntilTheAlertTimeout(t *testing.T) {
+	s, o := followed(t)
+	o.Sources = []Source{s}
+	f := fixture.Must(Open(t.Context(), o))(t)
+	defer f.Close()
+	root := fixture.Must(MemoryIn(o.Dir).Root())(t).WithCheckpoints([]witness.Checkpoint{
+		{Service: strings.Repeat("0", 64), Began: s.last.Seqno + 1, ID: s.last},
+	})
+	for behind, want := range map[time.Duration]bool{10 * time.Minute: true, 2 * time.Hour: false} {
+		w := rootWriter{
+			Watcher:    &Watcher{follower: f, opts: WatchOptions{AlertTimeout: time.Hour}},
+			aheadSince: time.Now().Add(-behind),
+		}
+		fixture.Equal(t, w.isCatchingUp(root), want, behind)
+	}
+}
+
 func TestAnOpeningWithTooFewApprovalsIsNotFollowed(t *testing.T) {
 	s, o := followed(t)
 	status := approveOnce(t, o, s.members[0], s.recovered().open(1))

@@ -226,8 +226,8 @@ func hasCheckpointOf(list []witness.Checkpoint, service string) bool {
 
 // checkpointAlerts returns an alert for each other service that is ahead of a root or beside it.
 // No source needs to show that service any more, so a rollback does not end the alert.
-// patient leaves out those that the follower may be about to verify.
-func checkpointAlerts(root *witness.Root, head *Signature, patient bool) (list []alert.Alert) {
+// catchingUp leaves out those that the follower may be about to verify.
+func checkpointAlerts(root *witness.Root, head *Signature, catchingUp bool) (list []alert.Alert) {
 	const check = "`concordat roots check` tells how to go on"
 	for _, c := range root.Checkpoints() {
 		add := func(kind alert.Kind, text string) {
@@ -241,7 +241,7 @@ func checkpointAlerts(root *witness.Root, head *Signature, patient bool) (list [
 			add(alert.Trouble, "and the ledger went on without it: if it opened, its transactions are lost; "+check)
 		case beside:
 			add(alert.TurnedBack, "and the ledger that this follower verified lacks that: "+check)
-		case !c.Voted && !patient:
+		case !c.Voted && !catchingUp:
 			add(alert.Trouble, "which this follower has not verified: name a source that has it, and give its certificate as --service-cert if members did not vote to open it")
 		}
 	}

@@ -44,7 +44,7 @@ func (k *rootWriter) updateMemory(ctx context.Context) {
 	alertOnError("the certificate authority", k.updateAuthorityFiles())
 	root := k.root.Load()
 	if root != nil {
-		alerts = append(alerts, checkpointAlerts(root, k.follower.Head(), k.isPatient(root))...)
+		alerts = append(alerts, checkpointAlerts(root, k.follower.Head(), k.isCatchingUp(root))...)
 	}
 	if root != nil && k.opts.Member != nil {
 		if !k.registered {
@@ -60,12 +60,10 @@ func (k *rootWriter) updateMemory(ctx context.Context) {
 	k.rootAlerts.Store(&alerts)
 }
 
-// openingDelay is how long a follower may take to follow a service that it has seen open.
-const openingDelay = 5 * time.Second
-
-// isPatient reports whether an open service ahead of the head is no reason for an alert yet. With
-// the rule for approvals recoveries are routine, and a probe may see the opening before a read.
-func (k *rootWriter) isPatient(root *witness.Root) bool {
+// isCatchingUp reports whether an open service ahead of the head is no reason for an alert yet.
+// With the rule for approvals recoveries are routine, and a probe may see the opening long before
+// the follower has read up to it.
+func (k *rootWriter) isCatchingUp(root *witness.Root) bool {
 	v := k.follower.view.Load()
 	if !slices.ContainsFunc(root.Checkpoints(), func(c witness.Checkpoint) bool {
 		return !c.Voted && c.Began > v.headSeqno()
@@ -75,7 +73,7 @@ func (k *rootWriter) isPatient(root *witness.Root) bool {
 		k.aheadSince = time.Now()
 	}
 	return !v.ended && hasApprovalRule(v.history) &&
-		(k.aheadSince.IsZero() || time.Since(k.aheadSince) < openingDelay)
+		(k.aheadSince.IsZero() || time.Since(k.aheadSince) < k.opts.AlertTimeout)
 }
 
 // advanceRoot brings the memory to the follower's head. It writes a root also if the member's
