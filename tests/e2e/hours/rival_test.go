@@ -236,6 +236,8 @@ func (r rival) outvote(propose string) string {
 		r.commitBeside()
 	})
 	var failure struct{ Reason string }
+	// The expulsion of a primary begins a new view, in which nodes close the earlier sessions.
+	node = r.connectAs(r.organisation, r.c.orgs[0])
 	decided := fixture.Must(node.Proposal(r.t.Context(), id))(r.t)
 	fixture.Decode(r.t, decided.VoteFailure[m.ID], &failure)
 	fixture.Equal(r.t, failure.Reason != "", true, "the rival's ballot has failed")
