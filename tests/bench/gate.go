@@ -17,13 +17,12 @@ import (
 // maxCPURatio bounds the CPU time of a transaction, compared with before.
 const maxCPURatio = 1.10
 
-// Scripts pay for the confinement of their engine. The handlers are always compared with the last
-// release without it, and their geometric mean has the limit.
+// Scripts pay for the confinement of their engine. The handlers are always compared with
+// baseVersion, and their geometric mean has the limit.
 const (
 	maxShortCallRatio     = 1.2
 	maxHandlerRatio       = 1.15
 	maxMaskedHandlerRatio = 1.3
-	unconfinedVersion     = "0.4.0"
 )
 
 // runGate compares this working copy with another revision. Services of both run side by side and
@@ -31,7 +30,7 @@ const (
 func runGate(base, only string, rounds int, length time.Duration) error {
 	old, err := revision.Build(".", base, "./tests/bench")
 	if err == nil && rounds == 0 {
-		_, err = buildUnconfined()
+		_, err = buildBaseVersion()
 	}
 	if err != nil || rounds == 0 { // the rest is measured when the machine is quiet
 		return err
@@ -45,15 +44,10 @@ func runGate(base, only string, rounds int, length time.Duration) error {
 		list = append(list, more...)
 	}
 	handlers, err := sectionRun{
-		only: only, rounds: rounds, length: length / 2, baseName: unconfinedVersion,
-		buildBase: buildUnconfined,
+		only: only, rounds: rounds, length: length / 2, buildBase: buildBaseVersion,
 	}.measureHandlers()
 	return errors.Join(reportRegressions(os.Stdout, base, list), err,
 		reportHandlers(os.Stdout, handlers, runtime.Form() == runtime.MaskedForm))
-}
-
-func buildUnconfined() (string, error) {
-	return revision.Build(".", revision.Fourth, "./tests/bench")
 }
 
 // reportHandlers writes the table of measureHandlers, and fails if their mean is above its limit.

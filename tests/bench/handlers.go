@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"math"
 	"os"
@@ -19,14 +18,14 @@ import (
 // handlerNames are the modules in js/handlers.
 var handlerNames = []string{"json", "zod", "sort", "regex", "decimal", "bigint", "sha", "proto"}
 
-func (r sectionRun) handlerRowName(name string) string {
-	return "handlers: " + name + " ÷ " + cmp.Or(r.baseName, baseVersion)
+func handlerRowName(name string) string {
+	return "handlers: " + name + " ÷ " + baseVersion
 }
 
 // measureHandlers compares the real handlers with the same on a node of buildBase.
 func (r sectionRun) measureHandlers() (list []*costRatio, err error) {
 	names := slices.DeleteFunc(slices.Clone(handlerNames), func(name string) bool {
-		return !r.selects(r.handlerRowName(name))
+		return !r.selects(handlerRowName(name))
 	})
 	if len(names) == 0 {
 		return nil, nil
@@ -45,12 +44,12 @@ func (r sectionRun) measureHandlers() (list []*costRatio, err error) {
 	}
 	defer pair.stop()
 	for _, name := range names {
-		g := newCostRatio(r.handlerRowName(name))
+		g := newCostRatio(handlerRowName(name))
 		r.compareHandler(g, pair, handlerRequest(name))
 		list = append(list, g)
 	}
 	if len(list) == len(handlerNames) {
-		mean := newCostRatio(r.handlerRowName("geometric mean"))
+		mean := newCostRatio(handlerRowName("geometric mean"))
 		mean.recordMean(list)
 		list = append(list, mean)
 	}

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// historyParts is the number of ranges in which baseVersion reads the history. It cannot
-// read 100,000 transactions in one.
+// historyParts is the number of short ranges in the history. baseVersion always reads those, so
+// that both rows have the same divisor.
 const historyParts = 10
 
 // measureHistory compares the CPU for each transaction of a range with that of baseVersion.
@@ -49,8 +49,8 @@ func (r sectionRun) measureHistory() (list []*costRatio, err error) {
 	return list, r.compareHistory(list, sizes, pair)
 }
 
-// compareHistory measures ranges of each size. baseVersion is slow, so its turn in a round counts
-// for all of them. It is the first in every other round, and else the last.
+// compareHistory measures ranges of each size. The turn of baseVersion in a round counts for
+// all of them. It is the first in every other round, and else the last.
 func (r sectionRun) compareHistory(list []*costRatio, sizes []int, pair servicePair) error {
 	for round := range r.rounds {
 		var before float64

@@ -26,8 +26,14 @@ func newCostRatio(name string) *costRatio {
 	return &costRatio{comparison: comparison{benchRow: benchRow{name: name}}}
 }
 
-// baseVersion is the fixed yardstick for costs that have no other: revision.Second.
-const baseVersion = "0.2.0"
+// baseVersion is the fixed yardstick for costs that have no other. It is the last release whose
+// JavaScript engine was not confined.
+const baseVersion = "0.4.0"
+
+// buildBaseVersion returns this program as it was in baseVersion.
+func buildBaseVersion() (string, error) {
+	return revision.Build(".", revision.Fourth, "./tests/bench")
+}
 
 // sectionRun says what to measure, and for how long.
 type sectionRun struct {
@@ -38,9 +44,8 @@ type sectionRun struct {
 	plots  string // their folder; "" for none
 	// program is the concordat that the section sites runs.
 	program string
-	// buildBase returns this program as it was in baseVersion, or in baseName if that is set.
+	// buildBase is buildBaseVersion, except in tests.
 	buildBase    func() (string, error)
-	baseName     string
 	shapes       []peers.Shape // of readers and writers
 	tableSizes   []int
 	transactions int // of the history
@@ -49,9 +54,7 @@ type sectionRun struct {
 func newSectionRun() sectionRun {
 	return sectionRun{
 		shapes: manyConns, tableSizes: []int{10_000, 100_000, 1_000_000}, transactions: 100_000,
-		buildBase: func() (string, error) {
-			return revision.Build(".", revision.Second, "./tests/bench")
-		},
+		buildBase: buildBaseVersion,
 	}
 }
 

@@ -211,7 +211,7 @@ func ReadRoots(path string) (roots []*witness.Root, err error) {
 // FindOtherRoots returns the roots in a folder that looks like a follower's or a backup, without
 // that follower's own. Anybody can make a shared folder look so, and must hide no root by that.
 func FindOtherRoots(dir string) (roots []*witness.Root, err error) {
-	// Other errors hide nothing: dir may be a file, or have a folder such as lost+found.
+	// dir may be a file. An unreadable folder in it, such as lost+found, hides only its own files.
 	files, err := listJSONFiles(dir, 1, backup.DataFolders...)
 	if errors.Is(err, errTooManyFiles) {
 		return nil, err
