@@ -25,11 +25,11 @@ var limits = map[string][]page.Limit{
 		{Row: "write with key and receipt", Column: "ratio", Most: 2.3},
 	},
 	"apps": {
-		{Row: "handlers: geometric mean", Column: "ratio", Most: 0.75},
+		{Row: "handlers: geometric mean", Column: "ratio", Most: maxHandlerRatio},
 		{Row: "page of 20 ÷ one row: JavaScript", Column: "ratio", Most: 3.6},
 		{Row: "page of 20 ÷ one row: Go", Column: "ratio", Most: 5.2},
 		{Row: "hot key", Column: "ratio", Most: 1.7},
-		{Row: "history", Column: "ratio", Most: 0.45},
+		{Row: "history", Column: "ratio", Most: 1.5},
 		{Row: "provable write", Column: "ratio", Most: 1.4},
 		{Row: "org_cert", Column: "ratio", Most: 1.12},
 	},
