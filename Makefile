@@ -304,7 +304,7 @@ BENCH = flags=$$($(ENGINE_FLAGS)) && $(GO) run $$flags ./tests/bench
 
 SECTIONS = all
 
-figures: needs build ## measure tests/bench/RESULTS.md, and write its tables and plots (root, 50 to 95 minutes, 20 GB of disk): SECTIONS=a,b for some
+figures: needs build ## measure tests/bench/RESULTS.md, and write its tables and plots (root, 50 to 100 minutes, 20 GB of disk): SECTIONS=a,b for some
 	@$(BENCH) -sections $(SECTIONS) -page tests/bench/RESULTS.md $(BENCH_ARGS)
 
 bench-sections: needs build ## the same, but only print the tables and check their limits
