@@ -170,7 +170,7 @@ e2e: need-go ## the other end-to-end tests, and those of the tests' own tools
 	@bash tests/run/ccf-python >/dev/null
 	@$(GOTEST) -timeout 30m -p $(E2E_JOBS) $$(bash tests/run/test-packages e2e)
 
-years: need-go ## a consortium's life by the manual, with a power cut after each event: FOUNDER=0.5.0, 0.4.0, 0.3.0 or 0.2.0 begins with that release, FIVE=1 has five nodes for a while, LINKS=100mbit,80ms runs it over slow links
+years: need-go ## a consortium's life by the manual, with a power cut after each event: FOUNDER=0.6.0, 0.5.0, 0.4.0, 0.3.0 or 0.2.0 begins with that release, FIVE=1 has five nodes for a while, LINKS=100mbit,80ms runs it over slow links
 	$(GOTEST) ./tests/e2e/years -founder $(or $(FOUNDER),today) -five=$(or $(FIVE),0) -count=1 -v -timeout 30m
 
 hours: need-go ## five organisations over slow links, under load, faults, votes and a rival (needs root): DURATION=2h also judges trends, SEED=N draws other faults, RECORDS=DIR keeps the records
@@ -252,6 +252,7 @@ soak: storms powercuts damage ## what is run now and then, hours: 5000 simulatio
 	$(GOTEST) ./tests/robustness -run 'TestDeaths$$' -deaths 30m -count=1 -v -timeout 1h $(ROBUSTNESS_ARGS)
 	$(GOTEST) ./tests/e2e/moves -long -count=1 -v
 	now=$$(date +%s); $(MAKE) hours DURATION=2h SEED=$$now RECORDS=.cache/hours/$$now
+	$(MAKE) years FOUNDER=0.6.0
 	$(MAKE) years FOUNDER=0.5.0
 	$(MAKE) years FOUNDER=0.4.0
 	$(MAKE) years FOUNDER=0.3.0

@@ -47,6 +47,9 @@ var releasedFiles = []struct {
 	{"0.5.0", "recovery.js", 3643, "d9ee41e51b145e95747aa95c358aa6fd75442e40961cc79ec4e711657b145f76"},
 	{"0.5.0", "rotation.js", 8152, "b06572d6fcb2c9ee513e8adb35341dc8e243ecedc7bcf4ccdb4698a258329e98"},
 	{"0.5.0", "upgrade.js", 3631, "34c685fa7251ba808c87b393c4ff72ddc0e8dd8f7b78560faa9ce628420ccf6e"},
+	{"0.6.0", "actions.js", 40381, "6fc099e9ff3005d4eb7b2086723ad31fb38e7a4bcd37cb3241036a29c9479269"},
+	{"0.6.0", "postquantum.js", 1856, "b35fe363d04635027138e8c3cce77dd274e68cc5dad953d1510c9399e0ea62e7"},
+	{"0.6.0", "readers.js", 2270, "4c6777d970a0e66c232a662b67c1bb7775d2d71d46bc22ddd64e5d70acccc80d"},
 }
 
 // headBytes is how much of its first line a file keeps in all releases. It is found by that.

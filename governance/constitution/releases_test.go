@@ -13,7 +13,7 @@ import (
 
 var releases = []struct{ version, commit string }{
 	{"0.1.0", revision.First}, {"0.2.0", revision.Second}, {"0.3.0", revision.Third},
-	{"0.4.0", revision.Fourth}, {"0.5.0", revision.Fifth},
+	{"0.4.0", revision.Fourth}, {"0.5.0", revision.Fifth}, {"0.6.0", revision.Sixth},
 }
 
 func git(t *testing.T, args ...string) string {
@@ -81,11 +81,12 @@ func TestOnlyTheFilesInTheirOrderAreADefault(t *testing.T) {
 	}
 }
 
-// Members who edited a file must learn of each change of its code.
+// A released file is frozen, comments too, unless the change is a fix. Every change makes each
+// service vote for a new constitution, and members who edited the file must learn of it.
 func TestEachChangeSinceTheLastReleaseIsAFix(t *testing.T) {
 	last := releases[len(releases)-1]
 	for _, f := range filesAt(t, last.commit, append(Files(), Virtual(), Roles())...) {
-		diff := git(t, "diff", "-U0", `-I^\s*//`, last.commit, "--", "js/"+f.Name)
+		diff := git(t, "diff", "-U0", last.commit, "--", "js/"+f.Name)
 		for _, hunk := range strings.Split(diff, "\n@@")[1:] {
 			isInHunk := func(mark string) bool {
 				return strings.Contains(hunk, mark) && !strings.Contains(f.Text, mark)

@@ -27,7 +27,7 @@ func TestChart(t *testing.T) {
 		"released": testReleasedChart, "shared": testSharedMachine,
 		"quotes": testQuoteValues, "folder": testExistingFolder,
 		"usual": testUsualValues, "refusals": testRefusals, "published": testPublishedPods,
-		"enclave": testEnclavePod,
+		"enclave": testEnclavePod, "exported": testExportedValues,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

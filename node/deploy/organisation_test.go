@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"concordat/tests/fixture"
+	"concordat/tests/revision"
 )
 
 // export makes an organisation's values as the manual does, and returns the arguments of Helm.
@@ -13,6 +14,20 @@ func (r *release) export() string {
 		concordat init service alice.card --address alice.example.com:8000
 		concordat kubernetes export --namespace ledger`)
 	return " ledger node/deploy/chart --namespace ledger -f kubernetes/values.yaml "
+}
+
+// testExportedValues installs this chart with the values and the Secret that 0.6.0 exported, and
+// with the defaults of that release's chart, as --reuse-values passes them on.
+func testExportedValues(r *release) {
+	root := absolute(r.t, "../..")
+	program := fixture.Must(revision.Build(root, revision.Sixth, "./node/cmd/concordat"))(r.t)
+	r.do(fmt.Sprintf(`%[1]q init member alice
+		%[1]q init service alice.card --address alice.example.com:8000
+		%[1]q kubernetes export --namespace ledger
+		git -C %[2]q show %[3]s:node/deploy/"chart"/values.yaml > defaults.yaml
+		kubectl apply -f kubernetes/secret.yaml
+		helm install ledger node/deploy/chart --namespace ledger -f defaults.yaml -f kubernetes/values.yaml`,
+		program, root, revision.Sixth))
 }
 
 const usualValues = `

@@ -118,7 +118,7 @@ func TestAccessorsFreezeNoFurtherNames(t *testing.T) {
 // writeReleased adds the names of the newest release to the list.
 func writeReleased(t *testing.T) {
 	t.Helper()
-	lines := releasedExports(t, revision.Fifth, accessors)
+	lines := releasedExports(t, revision.Sixth, accessors)
 	for line := range strings.Lines(string(fixture.File(t, apiFile))) {
 		lines[strings.TrimSpace(line)] = true
 	}

@@ -22,6 +22,7 @@ const (
 	Third  = "859a509f98da"
 	Fourth = "41070105cb77"
 	Fifth  = "2cb6ce22ab5b"
+	Sixth  = "7c96443fcd6d"
 )
 
 // lockTimeout bounds the wait for another build of the same revision.

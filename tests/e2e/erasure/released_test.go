@@ -5,6 +5,7 @@ package erasure
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"concordat/tests/e2e/founding/orgs"
@@ -48,4 +49,60 @@ func TestWhatTheFifthReleaseStoredOpens(t *testing.T) {
 	alice.Run("concordat recover approve").Exits(0).Prints("the service is open")
 	fixture.Equal(t, fetchText(t, alice.Client(), "ben/notes/2", nil), note)
 	fixture.Equal(t, fetchText(t, alice.Client(), "ann/notes/1", nil), "erased")
+}
+
+// 0.6.0 adds hybrid keys and shares, padded entries, readers, keyring reports, and the instruction
+// to recover. This version obeys that instruction, and finds all the rest in the recovered service.
+func TestWhatTheSixthReleaseStoredOpens(t *testing.T) {
+	const note = "the note on Ben"
+	list := orgs.New(t, "alice", "auditor")
+	alice, auditor := list[0], list[1]
+	alice.Program = fixture.Must(revision.Build(fixture.Root(t), revision.Sixth, "./node/cmd/concordat"))(t)
+	auditor.Program = alice.Program
+	alice.Run("concordat init member alice --post-quantum").Exits(0)
+	alice.Run("concordat init service alice.card --closed --address " + alice.Address).Exits(0)
+	alice.StartUp()
+	alice.Follower.WaitOutput("Clients trust ca_cert.pem")
+	alice.WaitFollowing()
+	auditor.Run("concordat keygen --name auditor").Exits(0)
+	for _, action := range []string{
+		"set_erasure --grace 5m", "set_js_app --app " + writeConfidentialApp(t),
+		"set_reader --name auditor --cert ../auditor/auditor_cert.pem",
+	} {
+		alice.Run("concordat gov new " + action + " --vote").Exits(0)
+	}
+	fetchText(t, alice.Client(), "ben/notes/2", nil)
+	alice.Run("concordat call /app/people/ben/notes/2 --as member -X POST --save-receipt ben.json -d '" +
+		note + "'").Exits(0)
+	alice.Run("concordat gov upgrade --vote " + service.Binary(t)).Exits(0)
+	alice.Run("concordat backup run backup").Exits(0)
+	alice.Run("concordat backup restore backup restored").Exits(0)
+	alice.Run("concordat gov report-keyring restored").Exits(0)
+	alice.Run("concordat backup run backup").Exits(0)
+	alice.Node.Signal(os.Interrupt)
+	alice.Node.WaitExit()
+	fixture.Check(t, os.RemoveAll(alice.Path("node")))
+	alice.Run("concordat recover start backup --no-start").Exits(0)
+
+	alice.Program, auditor.Program = "", ""
+	alice.Run("concordat ledger verify restored/ledger --service-cert ca_cert.pem --receipt ben.json").
+		Exits(0).Prints("post-quantum from seqno 1 on")
+	alice.Run("concordat ledger show restored/ledger --governance --replay --service-cert ca_cert.pem").
+		Exits(0).Prints("keyring")
+	alice.StartNode()
+	alice.Node.WaitOutput("the public ledger is read")
+	alice.Run("concordat recover approve").Exits(0).Prints("the service is open")
+	fixture.Equal(t, fetchText(t, alice.Client(), "ben/notes/2", nil), note)
+	copyLedger := "concordat backup run copy --service-cert ../alice/ca_cert.pem --url https://" + alice.Address
+	auditor.Run(copyLedger).Fails().PrintsStderr("closed")
+	auditor.Run(copyLedger + " --reader-key auditor_privk.pem").Exits(0)
+}
+
+// writeConfidentialApp returns a copy of the app of these tests whose entries are padded.
+func writeConfidentialApp(t *testing.T) (dir string) {
+	dir = t.TempDir()
+	fixture.Check(t, os.CopyFS(dir, os.DirFS(filepath.Join(fixture.Root(t), appDir))))
+	fixture.Write(t, filepath.Join(dir, "app.json"),
+		strings.Replace(string(fixture.File(t, dir, "app.json")), "{", `{"confidential": true,`, 1))
+	return dir
 }

@@ -4,6 +4,7 @@ package founding
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"crypto/tls"
 	"encoding/base64"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 	"concordat/node/tools/pods"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
+	"concordat/tests/revision"
 	"concordat/tests/service"
 )
 
@@ -183,6 +185,25 @@ func TestThreeOrganisationsInPods(t *testing.T) {
 	checkLostFounderVolume(t, all)
 	checkDrain(t, all)
 	checkAllVolumesLost(t, all)
+}
+
+// 0.6.0 exports the Secret. The pods run this version, and prepare their volumes from that Secret.
+func TestPodsUseTheSecretOfTheSixthRelease(t *testing.T) {
+	t.Parallel()
+	alice := orgs.New(t, "alice")[0]
+	alice.Program = fixture.Must(revision.Build(fixture.Root(t), revision.Sixth, "./node/cmd/concordat"))(t)
+	alice.Run("concordat init member alice").Exits(0)
+	alice.Run(foundLine(alice) + " --closed --host-data " +
+		fmt.Sprintf("%x", sha256.Sum256(fixture.File(t, service.Binary(t))))).Exits(0)
+	r := newRelease(t, alice)
+	alice.Program, r.node.Program, r.follower.Program = "", "", ""
+	prepare := r.prepareNode()
+	r.startFollower()
+	vote := alice.Start(voteLine)
+	r.startNodeAfter(prepare)
+	fixture.Equal(t, vote.WaitExit(), 0, vote.Output())
+	r.follower.WaitFollowing()
+	r.runJob("concordat backup run " + r.backup).Exits(0)
 }
 
 func certifiedNames(t *testing.T, o *orgs.Org) []string {

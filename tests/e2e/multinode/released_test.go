@@ -64,7 +64,7 @@ func TestAnUpgradeNodeByNode(t *testing.T) {
 
 // Nodes before 0.4.0 do not know the request to dial back.
 func TestANodeOfAnEarlierReleaseIsReached(t *testing.T) {
-	releases := []string{revision.First, revision.Third, revision.Fourth, revision.Fifth}
+	releases := []string{revision.First, revision.Third, revision.Fourth, revision.Fifth, revision.Sixth}
 	for _, release := range releases {
 		t.Run(release, func(t *testing.T) {
 			released := fixture.Must(revision.Build(fixture.Root(t), release, "./node/cmd/concordat"))(t)

@@ -21,6 +21,7 @@ import (
 // two and three new nodes. Alice never votes, since the others are a majority.
 func TestPowerCutsDuringAnUpgrade(t *testing.T) {
 	t.Parallel()
+	t.Run("0.6.0", func(t *testing.T) { upgradeWithPowerCuts(t, revision.Sixth) })
 	t.Run("0.5.0", func(t *testing.T) { upgradeWithPowerCuts(t, revision.Fifth) })
 	t.Run("0.4.0", func(t *testing.T) { upgradeWithPowerCuts(t, revision.Fourth) })
 	t.Run("0.3.0", func(t *testing.T) { upgradeWithPowerCuts(t, revision.Third) })

@@ -21,6 +21,8 @@ func (c *consortium) install(release string) {
 	}
 }
 
+func (c *consortium) foundWithSixth() { c.foundWithUp(revision.Sixth) }
+
 func (c *consortium) foundWithFifth() { c.foundWithUp(revision.Fifth) }
 
 func (c *consortium) foundWithFourth() { c.foundWithUp(revision.Fourth) }

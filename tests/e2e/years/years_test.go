@@ -15,7 +15,7 @@ import (
 )
 
 var founder = flag.String("founder", "today",
-	"the version that founds: today, 0.5.0, 0.4.0, 0.3.0 or 0.2.0")
+	"the version that founds: today, 0.6.0, 0.5.0, 0.4.0, 0.3.0 or 0.2.0")
 
 var five = flag.Bool("five", false, "a fifth organisation joins after the fourth, and leaves again")
 
@@ -57,6 +57,11 @@ var lives = map[string][]event{
 	"today": {
 		{"three found it", (*consortium).found, noBudget},
 		admission, lostKeys, move, expulsion, rotation, wayBack, upgrade, lostDisks,
+	},
+	"0.6.0": {
+		{"three found it", (*consortium).foundWithSixth, noBudget},
+		wayBack, upgrade, postQuantum,
+		admission, lostKeys, move, expulsion, rotation, lostDisks,
 	},
 	"0.5.0": {
 		{"three found it", (*consortium).foundWithFifth, noBudget},
