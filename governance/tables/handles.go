@@ -26,44 +26,28 @@ func (e *RowError) Error() string {
 
 func (e *RowError) Unwrap() error { return e.Err }
 
-// Rows is a table of JSON rows of type V under text keys.
+// Rows is a table of JSON rows of type V under text keys. Its methods are thin, because each
+// package that uses a table compiles all of them again for that V.
 type Rows[V any] struct{ Name string }
 
 // Get reads one row.
 func (t Rows[V]) Get(tx *kv.Tx, key string) (v V, ok bool, err error) {
-	b, ok := tx.Map(t.Name).Get([]byte(key))
-	if !ok {
-		return v, false, nil
-	}
-	return v, true, t.decodeRow(key, b, &v)
-}
-
-func (t Rows[V]) decodeRow(key string, b []byte, v *V) error {
-	if err := jsondoc.Unmarshal(b, v); err != nil {
-		return &RowError{Table: t.Name, Key: key, Err: translateJSONError(err)}
-	}
-	return nil
+	ok, err = Bytes(t).getJSON(tx, key, &v)
+	return v, ok, err
 }
 
 // Put writes one row.
-func (t Rows[V]) Put(tx *kv.Tx, key string, v V) error {
-	b, err := jsondoc.Marshal(v)
-	if err != nil {
-		return &RowError{Table: t.Name, Key: key, Err: err}
-	}
-	tx.Map(t.Name).Put([]byte(key), b)
-	return nil
-}
+func (t Rows[V]) Put(tx *kv.Tx, key string, v V) error { return Bytes(t).putJSON(tx, key, v) }
 
 // Delete removes one row.
-func (t Rows[V]) Delete(tx *kv.Tx, key string) { tx.Map(t.Name).Delete([]byte(key)) }
+func (t Rows[V]) Delete(tx *kv.Tx, key string) { Bytes(t).Delete(tx, key) }
 
 // Each visits the rows in byte order of key, until f returns false or a row cannot be read.
 func (t Rows[V]) Each(tx *kv.Tx, f func(key string, v V) bool) error {
 	var err error
 	Bytes(t).Each(tx, func(key string, b []byte) bool {
 		var v V
-		if err = t.decodeRow(key, b, &v); err != nil {
+		if err = Bytes(t).decodeJSON(key, b, &v); err != nil {
 			return false
 		}
 		return f(key, v)
@@ -75,7 +59,7 @@ func (t Rows[V]) Each(tx *kv.Tx, f func(key string, v V) bool) error {
 func (t Rows[V]) EachReadable(tx *kv.Tx, f func(key string, v V)) {
 	Bytes(t).Each(tx, func(key string, b []byte) bool {
 		var v V
-		if t.decodeRow(key, b, &v) == nil {
+		if Bytes(t).decodeJSON(key, b, &v) == nil {
 			f(key, v)
 		}
 		return true
@@ -86,12 +70,13 @@ func (t Rows[V]) EachReadable(tx *kv.Tx, f func(key string, v V)) {
 type Cell[V any] struct{ Name string }
 
 // Get reads the row.
-func (t Cell[V]) Get(tx *kv.Tx) (V, bool, error) {
-	return Rows[V](t).Get(tx, ledger.SingleKey)
+func (t Cell[V]) Get(tx *kv.Tx) (v V, ok bool, err error) {
+	ok, err = Bytes(t).getJSON(tx, ledger.SingleKey, &v)
+	return v, ok, err
 }
 
 // Put writes the row.
-func (t Cell[V]) Put(tx *kv.Tx, v V) error { return Rows[V](t).Put(tx, ledger.SingleKey, v) }
+func (t Cell[V]) Put(tx *kv.Tx, v V) error { return Bytes(t).putJSON(tx, ledger.SingleKey, v) }
 
 // Bytes is a table of raw rows under text keys: certificates, sources, sets.
 type Bytes struct{ Name string }
@@ -130,6 +115,30 @@ func (t Bytes) Each(tx *kv.Tx, f func(key string, value []byte) bool) {
 			return
 		}
 	}
+}
+
+func (t Bytes) getJSON(tx *kv.Tx, key string, into any) (ok bool, err error) {
+	b, ok := t.Get(tx, key)
+	if !ok {
+		return false, nil
+	}
+	return true, t.decodeJSON(key, b, into)
+}
+
+func (t Bytes) decodeJSON(key string, b []byte, into any) error {
+	if err := jsondoc.Unmarshal(b, into); err != nil {
+		return &RowError{Table: t.Name, Key: key, Err: translateJSONError(err)}
+	}
+	return nil
+}
+
+func (t Bytes) putJSON(tx *kv.Tx, key string, v any) error {
+	b, err := jsondoc.Marshal(v)
+	if err != nil {
+		return &RowError{Table: t.Name, Key: key, Err: err}
+	}
+	t.Put(tx, key, b)
+	return nil
 }
 
 // Keys returns the keys of a table in byte order.

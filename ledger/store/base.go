@@ -46,7 +46,9 @@ type Options struct {
 
 // Base is a kv.Base in Pebble.
 type Base struct {
-	db         *pebble.DB
+	// db is a *pebble.DB, which dbOf returns. No field or method of Base may name a type of
+	// Pebble: every package that reaches Base would compile Pebble's generic trees once more.
+	db         any
 	spill      *spillFS // nil in memory
 	disk       *Disk
 	waits      writeWaits
@@ -57,6 +59,8 @@ type Base struct {
 }
 
 var _ kv.Base = (*Base)(nil)
+
+func dbOf(b *Base) *pebble.DB { return b.db.(*pebble.DB) }
 
 // rootDir is the directory that Pebble uses inside its file system.
 const rootDir = "state"
@@ -86,13 +90,13 @@ func openOn(host hostFS, unlockDir func() error, o Options) (_ *Base, err error)
 		b.spill.awaitSpace = o.AwaitSpace
 		fs = b.spill
 	}
-	if b.db, err = pebble.Open(rootDir, b.pebbleOptions(o, fs)); err != nil {
+	if b.db, err = pebble.Open(rootDir, pebbleOptions(b, o, fs)); err != nil {
 		return nil, errors.Join(fmt.Errorf("open the state store: %w", err), b.unlockDir())
 	}
 	return b, nil
 }
 
-func (b *Base) pebbleOptions(o Options, fs vfs.FS) *pebble.Options {
+func pebbleOptions(b *Base, o Options, fs vfs.FS) *pebble.Options {
 	if o.CacheBytes == 0 {
 		o.CacheBytes = DefaultCacheBytes
 	}
@@ -168,7 +172,7 @@ type pebbleGetter interface {
 
 // Get implements kv.Base.
 func (b *Base) Get(dst []byte, mapName string, key []byte) ([]byte, ledger.Seqno, bool, error) {
-	return b.getFrom(b.db, dst, mapName, key)
+	return b.getFrom(dbOf(b), dst, mapName, key)
 }
 
 func (b *Base) getFrom(from pebbleGetter, dst []byte, mapName string, key []byte) ([]byte,
@@ -196,7 +200,7 @@ func (b *Base) Write(batch kv.Batch) error {
 	if err := b.firstFailure(); err != nil {
 		return err
 	}
-	w := b.db.NewBatchWithSize(encodedSize(batch))
+	w := dbOf(b).NewBatchWithSize(encodedSize(batch))
 	defer w.Close() //nolint:errcheck // its memory only
 	var key, value []byte
 	var err error
@@ -204,7 +208,7 @@ func (b *Base) Write(batch kv.Batch) error {
 		key, value, err = encodeMap(w, &batch[i], key, value)
 	}
 	if err == nil {
-		err = b.commit(w)
+		err = commitBatch(b, w)
 	}
 	if err != nil {
 		return fmt.Errorf("write the state: %w", err)
@@ -212,8 +216,8 @@ func (b *Base) Write(batch kv.Batch) error {
 	return b.firstFailure()
 }
 
-// commit counts as an operation on the disk, since it waits while all memtables wait for that.
-func (b *Base) commit(w *pebble.Batch) error {
+// commitBatch counts as an operation on the disk, since it waits while all memtables wait for that.
+func commitBatch(b *Base, w *pebble.Batch) error {
 	defer b.disk.end(b.disk.begin())
 	b.waits.unpacedBytes.Add(int64(w.Len()))
 	return w.Commit(pebble.NoSync)
@@ -271,7 +275,7 @@ func (b *Base) Compact(ctx context.Context) error {
 	if err := b.firstFailure(); err != nil {
 		return err
 	}
-	if err := b.db.Compact(ctx, []byte{0}, []byte{0xff}, true); err != nil {
+	if err := dbOf(b).Compact(ctx, []byte{0}, []byte{0xff}, true); err != nil {
 		return fmt.Errorf("compact the state: %w", err)
 	}
 	return b.firstFailure()
@@ -284,7 +288,7 @@ var ErrClosed = errors.New("the state store is closed")
 func (b *Base) Close() (err error) {
 	b.closing.Do(func() {
 		b.recordFailure(ErrClosed)
-		err = errors.Join(b.db.Close(), b.unlockDir())
+		err = errors.Join(dbOf(b).Close(), b.unlockDir())
 	})
 	return err
 }
@@ -300,7 +304,7 @@ type Stats struct {
 
 // Stats returns the current figures.
 func (b *Base) Stats() Stats {
-	m := b.db.Metrics()
+	m := dbOf(b).Metrics()
 	st := Stats{
 		CacheHits: m.BlockCache.Hits, CacheMisses: m.BlockCache.Misses, MemTables: m.MemTable.Size,
 	}

@@ -130,7 +130,7 @@ func TestDebtSlowsTheWriter(t *testing.T) {
 	var last, sum time.Duration
 	for last < 16*pausePerMiB {
 		fixture.Check(t, writeValue(b, 0, minPacedBytes))
-		fixture.Check(t, b.db.Flush())
+		fixture.Check(t, dbOf(b).Flush())
 		delay, g := b.WriteDelay(), b.Gauges()
 		if (delay > 0) != (g.Sublevels > freeSublevels) || delay < last {
 			t.Errorf("a delay of %s after one of %s: %+v", delay, last, g)
@@ -157,7 +157,7 @@ func TestTheManifestIsBounded(t *testing.T) {
 	const keyBytes = 64 << 10 // a table's entry in the manifest has its first and its last key
 	for range 4 * maxManifestBytes / keyBytes {
 		write(t, b, kv.MapBatch{Name: "m", Puts: []kv.Row{put(strings.Repeat("k", keyBytes), "", 1)}})
-		fixture.Check(t, b.db.Flush())
+		fixture.Check(t, dbOf(b).Flush())
 	}
 	var largest int64
 	for _, name := range fixture.Must(b.spill.FS.List(rootDir))(t) {

@@ -63,7 +63,7 @@ func (b *Base) Gauges() kv.BaseGauges {
 		Stalled: time.Duration(b.waits.stalled.Load()),
 	}
 	if b.firstFailure() == nil {
-		m := b.db.Metrics()
+		m := dbOf(b).Metrics()
 		g.Sublevels = int(m.Levels[0].Sublevels)
 		// Pebble's estimate is zero until the first tables are merged.
 		g.DebtBytes = max(m.Compact.EstimatedDebt, uint64(m.Levels[0].TablesSize))

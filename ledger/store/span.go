@@ -18,7 +18,7 @@ func (b *Base) ScanSpan(mapName string, s kv.SpanScan, f func(kv.Row) bool) erro
 	if err := b.firstFailure(); err != nil {
 		return err
 	}
-	if err := newSpanScanner(mapName, s).run(b.db, f); err != nil {
+	if err := newSpanScanner(mapName, s).run(dbOf(b), f); err != nil {
 		return fmt.Errorf("scan map %q: %w", mapName, err)
 	}
 	return nil

@@ -404,7 +404,7 @@ func TestTamperedStoreStops(t *testing.T) {
 		defer func() { first = false }()
 		return kv.MapBatch{Name: "m", Puts: rows}, first, nil
 	}))
-	fixture.Check(t, b.db.Flush())
+	fixture.Check(t, dbOf(b).Flush())
 	files, _ := filepath.Glob(filepath.Join(dir, "*.sst"))
 	for _, name := range files {
 		data := fixture.File(t, name)
@@ -437,7 +437,7 @@ func TestBackgroundErrorStops(t *testing.T) {
 	b := fixture.Must(openOn(host, func() error { return nil }, Options{}))(t)
 	defer b.Close()
 	write(t, b, kv.MapBatch{Name: "m", Puts: []kv.Row{put("k", "v", 1)}})
-	fixture.Must(b.db.AsyncFlush())(t)
+	fixture.Must(dbOf(b).AsyncFlush())(t)
 	for b.firstFailure() == nil { // ends with the test's time-out if there is no error
 		if err := b.Write(nil); err != nil && !errors.Is(err, host.writeErr) {
 			t.Fatal(err)

@@ -115,7 +115,7 @@ func TestSpillDirectory(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new", "spill")
 	b := open(t, Options{Dir: dir})
 	write(t, b, kv.MapBatch{Name: "m", Puts: []kv.Row{put("k", "v", 1)}})
-	fixture.Check(t, b.db.Flush())
+	fixture.Check(t, dbOf(b).Flush())
 	if _, err := Open(Options{Dir: dir}); !fixture.ErrorContains(err, "in use") {
 		t.Errorf("a directory in use: %v", err)
 	}
@@ -154,7 +154,7 @@ func TestSpillIsSealed(t *testing.T) {
 		rows = append(rows, put(fmt.Sprintf("visible key %d", i), "visible value", 1))
 	}
 	write(t, b, kv.MapBatch{Name: "visible map", Puts: rows})
-	fixture.Check(t, b.db.Flush())
+	fixture.Check(t, dbOf(b).Flush())
 	entries := fixture.Must(os.ReadDir(dir))(t)
 	var files int
 	var size int64
@@ -201,7 +201,7 @@ func TestSpillUnderLoad(t *testing.T) {
 		}
 		write(t, b, batch)
 	}
-	fixture.Check(t, b.db.Flush())
+	fixture.Check(t, dbOf(b).Flush())
 	for i := range 3000 {
 		k := fmt.Sprintf("key%d", i)
 		v, _, ok, err := b.Get(nil, "m", []byte(k))

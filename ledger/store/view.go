@@ -15,7 +15,7 @@ func (b *Base) View() (kv.View, error) {
 	if err := b.firstFailure(); err != nil {
 		return nil, err
 	}
-	return &snapshotView{b: b, snap: b.db.NewSnapshot()}, nil
+	return &snapshotView{b: b, snap: dbOf(b).NewSnapshot()}, nil
 }
 
 // snapshotView is a Pebble snapshot.
@@ -64,7 +64,7 @@ func (b *Base) ScanFrom(mapName string, from []byte, f func(kv.Row) bool) error 
 	if err := b.firstFailure(); err != nil {
 		return err
 	}
-	return scanMap(b.db, mapName, from, f)
+	return scanMap(dbOf(b), mapName, from, f)
 }
 
 // Drop removes a map with all its entries. Its cost does not depend on their number. Like Write,
@@ -73,7 +73,7 @@ func (b *Base) Drop(mapName string) error {
 	if err := b.firstFailure(); err != nil {
 		return err
 	}
-	w := b.db.NewBatch()
+	w := dbOf(b).NewBatch()
 	defer w.Close() //nolint:errcheck // its memory only
 	err := w.DeleteRange(appendName(nil, mapName, endOfName),
 		appendName(nil, mapName, pastName), nil)
@@ -81,7 +81,7 @@ func (b *Base) Drop(mapName string) error {
 		err = w.Delete(appendMapKey(nil, mapName), nil)
 	}
 	if err == nil {
-		err = b.commit(w)
+		err = commitBatch(b, w)
 	}
 	if err != nil {
 		return fmt.Errorf("drop map %q: %w", mapName, err)
