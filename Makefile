@@ -24,9 +24,7 @@ UNTAGGED   := $(GOTEST) -tags= -timeout 30m
 # Compiler and linker take less time if they collect garbage only when they have grown large.
 GOBUILD    := GOGC=off GOMEMLIMIT=2GiB $(GO) build -trimpath
 export CGO_ENABLED ?= 0
-# Without paths in it a build is the same in every clone, and found in the cache there. The
-# flags of the environment come last, so -trimpath=false turns that off.
-override GOFLAGS := $(strip -trimpath $(filter-out -trimpath,$(GOFLAGS)))
+override GOFLAGS := $(shell GOFLAGS='$(subst ','\'',$(GOFLAGS))' bash tests/run/goflags)
 export GOFLAGS
 
 # The stages of make test. They need only Go. The end-to-end tests mostly wait, so they run beside
@@ -93,9 +91,12 @@ needs: need-go
 needs-checks: need-go
 	@bash tests/run/needs checks
 
+# The engine's generator and the C library that it reads each use one core for seconds. So the
+# library is compiled beside the generator's packages, and net/http while the generator runs.
 program: need-go
 	@echo "Building $(BIN) with the $(ENGINE) JavaScript engine. The first build takes some minutes."
-	@engine=$$($(ENGINE_FLAGS)) && $(GOBUILD) $$engine -o $(dir $(BIN)) ./node/cmd/concordat
+	@$(GOBUILD) ./js-apps/runtime/clib ./js-apps/runtime/rewrite
+	@$(GOBUILD) net/http & engine=$$($(ENGINE_FLAGS)) && wait && $(GOBUILD) $$engine -o $(dir $(BIN)) ./node/cmd/concordat
 
 build: need-go ## build bin/concordat, with the explorer's engine for web pages, and bin/concordat-node; ENGINE=plain keeps the plain, unconfined JavaScript engine
 	@echo "Building the explorer's engine for web pages."

@@ -208,18 +208,25 @@ func TestHelpListsTargets(t *testing.T) {
 	fixture.Contains(t, help, " test ", " test-all ", " e2e-quick ")
 }
 
-// Programs are built with -trimpath. Tests without it would compile each dependency once more.
-func TestMakeAddsTrimpathToTheUsersFlags(t *testing.T) {
+// With other flags than the programs have, tests would compile each dependency once more.
+func TestMakeAndGotestPutTheSameFlagsBeforeTheUsers(t *testing.T) {
+	const own = "-trimpath -gcflags=all=-dwarf=false -ldflags=-w"
+	fakeGo := fixture.Save(t, "go", "#!/bin/sh\n[ $1 != test ] || printenv GOFLAGS\n")
+	fixture.Check(t, os.Chmod(fakeGo, 0o755))
 	for given, want := range map[string]string{
-		"":                          "-trimpath",
-		"-buildvcs=false":           "-trimpath -buildvcs=false",
-		"-trimpath -buildvcs=false": "-trimpath -buildvcs=false", // as in a nested make
-		"-trimpath=false":           "-trimpath -trimpath=false",
+		"":                       own,
+		"-buildvcs=false":        own + " -buildvcs=false",
+		own + " -buildvcs=false": own + " -buildvcs=false", // as in a nested make
+		"-trimpath=false":        own + " -trimpath=false",
+		"'-tags=a b'":            own + " '-tags=a b'",
 	} {
 		variable := "GOFLAGS=" + given
-		for _, command := range [][2]string{{variable, "make"}, {"make", variable}} {
-			lines := outputLines(t, "env", "MAKEFLAGS=", command[0], command[1], "--silent",
-				"--eval=goflags: ; @printenv GOFLAGS", "goflags")
+		show := []string{"--silent", "--eval=goflags: ; @printenv GOFLAGS", "goflags"}
+		for _, command := range [][]string{
+			append([]string{variable, "make"}, show...), append([]string{"make", variable}, show...),
+			{variable, "GO=" + fakeGo, "tests/run/gotest"},
+		} {
+			lines := outputLines(t, "env", append([]string{"MAKEFLAGS="}, command...)...)
 			fixture.Equal(t, strings.Join(lines, "\n"), want, command)
 		}
 	}

@@ -140,8 +140,10 @@ func standInCompiler(args []string) error {
 	}
 	settings, err := exec.Command("go", "env", "CC", "CGO_CFLAGS", "CGO_LDFLAGS", "GOFLAGS",
 		"GOTOOLCHAIN").Output()
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOEXPERIMENT=", "GOFLAGS=-overlay="+overlay)
-	return errors.Join(err, cmd.Run(), appendToFile(program, settings))
+	cached, errFlags := exec.Command("bash", "tests/run/goflags").Output() // as the tests were built
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOEXPERIMENT=",
+		"GOFLAGS="+strings.TrimSpace(string(cached))+" -overlay="+overlay)
+	return errors.Join(err, errFlags, cmd.Run(), appendToFile(program, settings))
 }
 
 // writeOverlay writes an overlay for `go build` in which device.UnderEGo is true.
