@@ -17,7 +17,9 @@ const (
 	// MaxFileSize is the size of the largest file, in bytes.
 	MaxFileSize = 192 << 20
 
-	magic         = "concordat-keyring/1\n"
+	// Magic begins each file.
+	Magic = "concordat-keyring/1\n"
+
 	maxNameSize   = 128
 	subtreeSize   = 8 + 1 + len(Secret{})
 	minSignedSize = ed25519.PublicKeySize + aes.BlockSize + sha256.Size
@@ -102,7 +104,7 @@ func publicKeyID(public []byte) string {
 // bytes.
 func (f *File) Seal(fileKey Secret) []byte {
 	public, private := signingKeys(fileKey)
-	file := append([]byte(magic+f.Name.String()+"\n"), public...)
+	file := append([]byte(Magic+f.Name.String()+"\n"), public...)
 	rows := len(f.EraEnds) + f.Ring.Len()
 	file = slices.Grow(file, minSignedSize+rows*subtreeSize+ed25519.SignatureSize)
 	ivAt, bodyAt := len(file), len(file)+aes.BlockSize
@@ -148,17 +150,17 @@ const TempSuffix = ".tmp"
 const LegacyTempName = "keyring.tmp"
 
 // HeaderSize is how many bytes NameInHeader needs.
-const HeaderSize = len(magic) + maxNameSize + 1
+const HeaderSize = len(Magic) + maxNameSize + 1
 
 // NameInHeader returns the name with which a file begins. It is not verified.
 func NameInHeader(header []byte) (Name, bool) {
-	line, _, _ := bytes.Cut(bytes.TrimPrefix(header, []byte(magic)), []byte("\n"))
+	line, _, _ := bytes.Cut(bytes.TrimPrefix(header, []byte(Magic)), []byte("\n"))
 	return ParseName(string(line))
 }
 
 // verify also returns the IV and the ciphertext.
 func verify(file []byte) (Name, []byte, error) {
-	rest, hasMagic := bytes.CutPrefix(file, []byte(magic))
+	rest, hasMagic := bytes.CutPrefix(file, []byte(Magic))
 	line, rest, _ := bytes.Cut(rest, []byte("\n"))
 	if !hasMagic || len(line) > maxNameSize || len(file) > MaxFileSize ||
 		len(rest) < minSignedSize+ed25519.SignatureSize {

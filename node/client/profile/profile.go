@@ -43,6 +43,9 @@ type Profile struct {
 	file string // from which it was read
 }
 
+// File returns the file from which the profile was read, "" if there is none.
+func (p *Profile) File() string { return p.file }
+
 // NodesFile returns the file for the addresses that were learnt from the ledger. It is "" for a
 // profile that has no file itself.
 func (p *Profile) NodesFile() string {

@@ -184,16 +184,7 @@ func (a *app) rootCmd() *cobra.Command {
 		"output", "text",
 		"how to print the result: text or json; id prints only the id of what was made")
 	cmdutil.AddPassphraseFlag(root)
-	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
-		a.started, a.output = true, a.Output
-		if err := a.ValidateOutput(c); err != nil {
-			return err
-		}
-		if err := refuseEmptySafeguards(c); err != nil {
-			return err
-		}
-		return a.applyProfileAndShortcut(c)
-	}
+	root.PersistentPreRunE = a.prepareCommand
 	root.AddCommand(
 		a.nodeCmd(), a.devCmd(), a.keygenCmd(), gov.Command(a.App), web.ConsoleCommand(a.App),
 		a.encryptKeyCmd(),
@@ -211,6 +202,21 @@ func (a *app) rootCmd() *cobra.Command {
 	groupCommands(root)
 	acceptEarlierNames(root)
 	return root
+}
+
+// prepareCommand checks and completes the flags of the command that is about to run.
+func (a *app) prepareCommand(c *cobra.Command, args []string) error {
+	a.started, a.output = true, a.Output
+	if err := a.ValidateOutput(c); err != nil {
+		return err
+	}
+	if err := refuseEmptySafeguards(c); err != nil {
+		return err
+	}
+	if err := a.applyProfileAndShortcut(c); err != nil {
+		return err
+	}
+	return a.guardOutputs(c, args)
 }
 
 // groupCmd returns a command that only has other commands.

@@ -115,7 +115,7 @@ func TestUsageErrors(t *testing.T) {
 		{"gov vote id --prepare r --member-cert c --member-key k", []string{"--member-key and --prepare exclude each other"}},
 		{"gov vote --finish r", []string{"--signature is missing"}},
 		{"gov vote id --finish r --signature s", []string{"want no arguments with --finish"}},
-		{"gov withdraw --finish r --prepare r --signature s", []string{"--prepare and --finish exclude each other"}},
+		{"gov withdraw --finish r --prepare p --signature s", []string{"--prepare and --finish exclude each other"}},
 		{"ledger verify", []string{"want the ledger's directories"}},
 		{"ledger show", []string{"want the ledger's directories"}},
 		{"ledger show x --from one", []string{`invalid argument "one"`}},

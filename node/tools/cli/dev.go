@@ -20,6 +20,7 @@ import (
 	"concordat/node/client/credential"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/dev"
+	"concordat/node/tools/outguard"
 	"concordat/node/tools/sandbox"
 )
 
@@ -141,6 +142,18 @@ func (a *app) appToDeploy(f *devFlags, args []string) (devApp, error) {
 	return f.selectApp(args)
 }
 
+// guardWorkspace refuses to replace an earlier sandbox that has the app, or another input, in it.
+func (a *app) guardWorkspace(f *devFlags) error {
+	if f.resume {
+		return nil
+	}
+	if err := a.GuardInputs(strings.FieldsFunc(f.constitution,
+		func(r rune) bool { return r == ',' })...); err != nil {
+		return err
+	}
+	return a.GuardEmptied(outguard.Output{Path: f.workspace, Source: "--workspace"})
+}
+
 func (a *app) readConstitution(f *devFlags) ([]string, error) {
 	var texts []string
 	if f.constitution == "" {
@@ -186,6 +199,9 @@ func (f *devFlags) modelsDir(app devApp) string {
 
 func (a *app) runDev(ctx context.Context, f devFlags, args []string) error {
 	if err := f.validate(); err != nil {
+		return err
+	}
+	if err := a.guardWorkspace(&f); err != nil {
 		return err
 	}
 	app, err := a.appToDeploy(&f, args)

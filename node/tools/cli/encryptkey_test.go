@@ -28,7 +28,7 @@ func TestAKeyGetsAPassphrase(t *testing.T) {
 		fixture.SlicesEqual(t, fixture.Must(with("open sesame").ReadKey(key+".copy"))(t),
 			fixture.File(t, key))
 		fixture.Fails(t, fixture.Err(with("other").ReadKey(key+".copy")), "does not open it")
-		runCLI(t, args...).Fails().PrintsStderr("never overwritten")
+		runCLI(t, args...).Fails().PrintsStderr("holds a private key")
 	}
 	hybrid := filepath.Join(dir, "m_enc_privk.pem")
 	runCLI(t, "encrypt-key", hybrid, hybrid+".2", "--passphrase-file",

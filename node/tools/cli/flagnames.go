@@ -4,7 +4,6 @@ package cli
 
 import (
 	"cmp"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -36,7 +35,7 @@ var renamedFlags = map[string]map[string]string{
 
 // EarlierFlagNames returns the present names of a command's renamed flags, by their earlier names.
 func EarlierFlagNames(c *cobra.Command) map[string]string {
-	return renamedFlags[strings.TrimPrefix(c.CommandPath(), c.Root().Name()+" ")]
+	return renamedFlags[pathBelowRoot(c)]
 }
 
 // acceptEarlierNames makes each earlier name a second spelling of its flag, in c and all commands

@@ -60,6 +60,9 @@ func (a *app) runNode(ctx context.Context, p *run.Process, f run.Flags) error {
 	if f.Check {
 		return a.printValid(s)
 	}
+	if err := a.guardNodeOutputs(s.Config.Output); err != nil {
+		return err
+	}
 	return p.Serve(ctx, s)
 }
 

@@ -27,6 +27,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/issuer"
+	"concordat/node/tools/outguard"
 )
 
 // The default files of an issuer.
@@ -103,7 +104,10 @@ func (a *app) runRegister(ctx context.Context, f *registerFlags, file string) er
 	if !utf8.ValidString(r.Subject + f.contentType + f.did) {
 		return usage("the subject, the type and the issuer must be UTF-8: give another --subject")
 	}
-	digest, err := hashFileUnlessOutput(file, r.File)
+	if err := a.checkStatementFile(f, r.File); err != nil {
+		return err
+	}
+	digest, err := hashFile(file)
 	if err != nil {
 		return err
 	}
@@ -138,25 +142,25 @@ func (a *app) runRegister(ctx context.Context, f *registerFlags, file string) er
 	})
 }
 
-// hashFileUnlessOutput returns the SHA-256 of a file that the output will not replace, once it
-// knows that the output can be written.
-func hashFileUnlessOutput(file, output string) (*ledger.Digest, error) {
-	in, err := os.Open(file)
+func hashFile(name string) (*ledger.Digest, error) {
+	in, err := os.Open(name)
 	if err != nil {
 		return nil, err
 	}
 	defer in.Close()
-	info, err := in.Stat()
-	if err != nil {
-		return nil, err
-	}
-	if other, err := os.Stat(output); err == nil && os.SameFile(info, other) {
-		return nil, usage("--out would replace %s: name another file", file)
-	}
-	if err := cmdutil.CheckOutputFile(output); err != nil {
-		return nil, err
-	}
 	return hashReader(in)
+}
+
+// checkStatementFile guards the statement's file. The issuer's default files may not exist yet.
+func (a *app) checkStatementFile(f *registerFlags, file string) error {
+	err := a.GuardInputs(issuerCertFile, issuerKeyFile)
+	if err == nil && f.out == "" {
+		err = a.GuardOutputs(outguard.Output{Path: file, Source: "--out"})
+	}
+	if err != nil {
+		return err
+	}
+	return cmdutil.CheckOutputFile(file)
 }
 
 // bearerHeader returns headers with the token in a file, or none for "".

@@ -40,7 +40,7 @@ func TestAReportSaysWhichCheckFailed(t *testing.T) {
 	run("ledger verify ledger --report r.json").Exits(exitUsage)
 	run("ledger verify ledger --report r.json"+withCert).Exits(exitRefused).
 		Prints("ledger passed", "governance passed", "nodes failed", "--allow virtual accepts it")
-	run("ledger verify ledger --floor r.html" + withReport + "r.json").Exits(exitError)
+	run("ledger verify ledger --floor r.html" + withReport + "r.json").Exits(exitUsage)
 	for _, dir := range []string{"altered", "gap", "late"} {
 		run("ledger verify "+dir+withReport+"r.json").Exits(exitRefused).
 			Prints("ledger failed", "governance not run", "nodes not run")

@@ -17,10 +17,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"concordat/ledger/base/atomicfile"
 	"concordat/ledger/base/retry"
+	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/client/credential"
@@ -30,13 +32,23 @@ import (
 // File is the name of a follower's private key.
 type File string
 
+const fileSuffix = "_privk.pem"
+
 // FileOf returns the file beside a follower's folder. It is not inside, because that folder is a
 // copy of the ledger which people pass on.
 func FileOf(followerDir string) File {
 	if dir, err := filepath.Abs(followerDir); err == nil {
 		followerDir = dir
 	}
-	return File(followerDir + "_privk.pem")
+	return File(followerDir + fileSuffix)
+}
+
+// FollowerDir returns the folder whose FileOf this is, "" for a name of another form.
+func (f File) FollowerDir() string {
+	if dir, ok := strings.CutSuffix(string(f), fileSuffix); ok {
+		return dir
+	}
+	return ""
 }
 
 func (f File) pending() string { return string(f) + ".new" }
@@ -85,6 +97,26 @@ func (f File) Settle(cert string) error {
 	return atomicfile.SyncDir(filepath.Dir(string(f)))
 }
 
+// mark follows the PEM of each key that Generate writes. Nothing else tells it from other keys once
+// the ledger no longer names it.
+const mark = "This is the key of a Concordat follower.\n"
+
+// FindForeign returns the name of a file that Generate and Settle would replace although it may have
+// no follower's key, or "". inForce is the certificate that the member has named now, or "".
+func (f File) FindForeign(inForce string) string {
+	for _, name := range f.Names() {
+		text, err := textfile.ReadBounded(name, textfile.MaxTextSize)
+		if errors.Is(err, fs.ErrNotExist) || err == nil && len(text) == 0 ||
+			bytes.HasSuffix(text, []byte(mark)) {
+			continue
+		}
+		if _, err := loadSigner(name, inForce); err != nil {
+			return name
+		}
+	}
+	return ""
+}
+
 // certificateDays is nominal: a follower's key ends by governance, as a member's does.
 const certificateDays = 3650
 
@@ -103,7 +135,7 @@ func (f File) Generate(inForce string) (cert string, err error) {
 	if err != nil {
 		return "", err
 	}
-	return string(text), atomicfile.Write(f.pending(), bytes.NewReader(private),
+	return string(text), atomicfile.Write(f.pending(), strings.NewReader(string(private)+mark),
 		atomicfile.Options{Mode: 0o600, DirSyncOptional: true})
 }
 

@@ -202,3 +202,24 @@ func TestARunningServiceGivesFollowersKeys(t *testing.T) {
 	}
 	alice.Follower.WaitOutput("can neither check in nor approve")
 }
+
+// The flag's file is replaced only if it has the follower's own key, of this or an earlier release.
+func TestANewFollowerKeyReplacesNoOtherKey(t *testing.T) {
+	t.Parallel()
+	alice := orgs.FoundAlone(t)
+	const line = "concordat gov follower-key --follower-key "
+	alice.Run("concordat keygen --name own").Exits(0)
+	for _, name := range []string{
+		"member_privk.pem", "member_enc_privk.pem", "operator_privk.pem", "own_privk.pem", "follower.key",
+	} {
+		before := fixture.File(t, alice.Path(name))
+		alice.Run(line + name).Exits(exitUsage).PrintsStderr("Nothing was sent or changed")
+		fixture.SlicesEqual(t, fixture.File(t, alice.Path(name)), before, name)
+	}
+	alice.Run("concordat gov follower-key own_cert.pem").Exits(0)
+	alice.Run(line + "own_privk.pem").Exits(0) // the ledger names it
+	alice.Run("concordat gov follower-key --remove").Exits(0)
+	alice.Run(line + "own_privk.pem").Exits(0) // this command made it
+	fixture.Write(t, alice.Path("follower_privk.pem"), string(fixture.File(t, alice.Path("operator_privk.pem"))))
+	alice.Run(line + "follower_privk.pem").Exits(0) // it lies beside the follower's folder
+}

@@ -75,6 +75,8 @@ type App struct {
 	Stdio
 	Env    func(string) string
 	Output string // "text", "json" or "id"
+
+	files namedFiles
 }
 
 // Usagef returns an error about a command line that cannot be understood.

@@ -12,9 +12,50 @@ import (
 	"syscall"
 
 	"concordat/ledger/base/atomicfile"
+	"concordat/node/tools/outguard"
 )
 
-// outfile.go writes the files that users name for a command's results.
+// outfile.go guards and writes the files that users name for a command's results.
+
+// namedFiles has the paths that a command has passed to the guard so far.
+type namedFiles struct {
+	outputs []outguard.Output
+	inputs  []string
+}
+
+// GuardOutputs refuses outputs that would destroy a file. Package cli calls it for flags and
+// arguments before a command runs. A command calls it for a name that it derives.
+func (a *App) GuardOutputs(outputs ...outguard.Output) error {
+	a.files.outputs = append(a.files.outputs, outputs...)
+	return a.checkNamedFiles()
+}
+
+// GuardInputs refuses the command's outputs if they would destroy one of these files or folders. A
+// command calls it for inputs that no flag or argument names, before it sends anything.
+func (a *App) GuardInputs(paths ...string) error {
+	a.files.inputs = append(a.files.inputs, paths...)
+	return a.checkNamedFiles()
+}
+
+// GuardEmptied refuses a folder that the command will empty, if one of its inputs is in there.
+func (a *App) GuardEmptied(folder outguard.Output) error {
+	return asUsageError(outguard.CheckEmptied(folder, a.files.inputs))
+}
+
+func (a *App) checkNamedFiles() error {
+	inputs := a.files.inputs
+	if a.In == os.Stdin { // the shell may have opened a file for it
+		inputs = append([]string{"/dev/stdin"}, inputs...)
+	}
+	return asUsageError(outguard.Check(a.files.outputs, inputs))
+}
+
+func asUsageError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return UsageError(err)
+}
 
 // CheckOutputFile returns an error if WriteOutputFile could not write a file. A command calls it
 // before it does what cannot be undone.
@@ -27,7 +68,7 @@ func CheckOutputFile(name string) error {
 	case err == nil:
 		probe, err = os.OpenFile(name, os.O_WRONLY, 0)
 	case errors.Is(err, fs.ErrNotExist):
-		probe, err = os.CreateTemp(filepath.Dir(followLinks(name)), outputTempPattern)
+		probe, err = os.CreateTemp(filepath.Dir(outguard.Resolve(name)), outputTempPattern)
 		if err == nil {
 			defer os.Remove(probe.Name())
 			_, err = probe.WriteString("\n") // the disk may be full
@@ -58,27 +99,10 @@ func WriteOutputFile(name string, content []byte, mode fs.FileMode) error {
 		}
 		o.Mode, o.UsesUmask = info.Mode().Perm(), false
 	}
-	err = atomicfile.Write(followLinks(name), bytes.NewReader(content), o)
+	err = atomicfile.Write(outguard.Resolve(name), bytes.NewReader(content), o)
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EBUSY) ||
 		errors.Is(err, syscall.EROFS) {
 		return os.WriteFile(name, content, mode)
 	}
 	return err
-}
-
-// followLinks returns the file that a write to a name reaches, which need not exist.
-func followLinks(name string) string {
-	const maxLinks = 40
-	for range maxLinks {
-		target, err := os.Readlink(name)
-		if err != nil {
-			break
-		}
-		if !filepath.IsAbs(target) {
-			dir, _ := filepath.EvalSymlinks(filepath.Dir(name)) // the link was just read there
-			target = filepath.Join(dir, target)
-		}
-		name = target
-	}
-	return name
 }

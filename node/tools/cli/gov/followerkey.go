@@ -15,13 +15,17 @@ import (
 	"concordat/ledger/witness"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/follow"
 	"concordat/node/tools/followerkeys"
+	"concordat/node/tools/outguard"
 )
 
 type followerKeyFlags struct {
 	memberFlags
 	file   string
 	remove bool
+	// isFileNamed is false if file is the default, beside the folder of the profile's follower.
+	isFileNamed bool
 }
 
 func (a app) followerKeyCmd() *cobra.Command {
@@ -36,6 +40,7 @@ func (a app) followerKeyCmd() *cobra.Command {
 		Example: "  concordat gov follower-key\n  concordat gov follower-key follower_cert.pem\n  concordat gov follower-key --remove",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error {
+			f.isFileNamed = f.file != ""
 			if p := cmdutil.ActiveProfile(c); f.file == "" && p != nil && p.Memory != "" &&
 				p.MemberCert == f.signer.MemberCert {
 				f.file = string(followerkeys.FileOf(p.Memory))
@@ -114,7 +119,7 @@ func (f *followerKeyFlags) nextCert(now *witness.FollowerKeyStatus, args []strin
 	case !now.Allowed:
 		return "", cmdutil.Refused(fmt.Errorf("%w: propose it with `concordat gov new set_follower_keys --vote`", followerkey.ErrNoRule))
 	case len(args) == 0:
-		return followerkeys.File(f.file).Generate(now.Cert)
+		return f.generateKey(now.Cert)
 	}
 	text, err := f.Credentials.ReadCert(args[0])
 	if err != nil {
@@ -125,6 +130,20 @@ func (f *followerKeyFlags) nextCert(now *witness.FollowerKeyStatus, args []strin
 		return "", fmt.Errorf("%s: %w", args[0], err)
 	}
 	return string(keys.CertPEM(cert.Raw)), nil
+}
+
+// generateKey makes the next key, unless it would take the place of a key with another purpose.
+func (f *followerKeyFlags) generateKey(inForce string) (cert string, err error) {
+	file := followerkeys.File(f.file)
+	dir := file.FollowerDir()
+	isUsualPlace := !f.isFileNamed || dir != "" && follow.IsFollowerDir(dir)
+	if name := file.FindForeign(inForce); name != "" && !isUsualPlace {
+		return "", cmdutil.UsageError(&outguard.Refusal{
+			Output: outguard.Output{Path: name, Source: "--follower-key"},
+			Reason: "holds a private key or other data, and not your follower's key",
+		})
+	}
+	return file.Generate(inForce)
 }
 
 func (a app) finishFollowerKey(ctx context.Context, f *followerKeyFlags) error {

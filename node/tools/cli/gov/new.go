@@ -138,6 +138,9 @@ var placeholders = map[action.Kind]string{
 // String implements pflag.Value.
 func (w *fieldValues) String() string { return "" }
 
+// GetSlice returns the words as they were given, as pflag's lists do.
+func (w *fieldValues) GetSlice() []string { return w.list }
+
 // Set implements pflag.Value.
 func (w *fieldValues) Set(word string) error {
 	w.list = append(w.list, word)

@@ -12,6 +12,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -190,6 +191,11 @@ func (a app) recomputeLocally(ctx context.Context, memory memoryFlag, model stri
 		return err
 	}
 	defer file.Close()
+	for _, name := range file.External() {
+		if err := a.GuardInputs(filepath.Join(filepath.Dir(model), name)); err != nil {
+			return err
+		}
+	}
 	return claims.Replay(file.digest, r, func() (protocol.Tensors, error) {
 		m, err := a.loadModel(ctx, file, claims.Executor)
 		if err != nil {
