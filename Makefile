@@ -7,6 +7,7 @@ GOVULNCHECK_VERSION := v1.9.0
 FUZZTIME   ?= 10s
 BASE       ?= origin/main
 SIZE       ?= small
+PLATFORMS  := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 # The JavaScript engine: rewritten, masked or plain. Only the command line sets it, since shells
 # often have a variable of this name.
 export ENGINE = rewritten
@@ -46,7 +47,7 @@ WAITING    := years sites planted
 COMPUTING  := mutations-virtual spin lint-modules lint-scripts onnx-bits vuln fuzz-quick onnx-cases \
               machine-firmware
 ALONE      := race-rest mutations-timed floods engine hours
-LANE_1     := browser deploy systemd machine
+LANE_1     := browser deploy rehearsal systemd machine
 LANE_2     := node-size compat race-service models interop openapi npm clients libraries onnx oracle alerts \
               kubernetes
 
@@ -63,7 +64,7 @@ REST       = build $(foreach n,$(call rotate,$(TURN),1 2 3),$(GROUP_$(n)) --wait
 # One test of these compiles for six systems, builds firmware, installs packages, or boots machines
 # in emulation. They have only their own time limits, and not the five minutes after which
 # tests/run/stages takes a test as hanging.
-deploy systemd kubernetes machine machine-firmware onnx-cases: export HANG_TIMEOUT = 0
+deploy rehearsal systemd kubernetes machine machine-firmware onnx-cases: export HANG_TIMEOUT = 0
 
 # The linters spend much of their time on garbage collection.
 lint lint-modules: export GOGC = 400
@@ -123,7 +124,7 @@ test-rest: recorded ## all stages but those of make test
 	@$(COUNT_SKIPPED)
 
 test-all: recorded ## all stages: everything that must pass before a release
-	@bash tests/run/stages $(QUICK) $(CHECKS) $(GATE) $(REST)
+	@bash tests/run/record bash tests/run/stages $(QUICK) $(CHECKS) $(GATE) $(REST)
 	@$(COUNT_SKIPPED)
 
 test-some: recorded ## the stages in STAGES="a b" and those that they follow, arranged as in make test-all
@@ -171,7 +172,7 @@ e2e: need-go ## the other end-to-end tests, and those of the tests' own tools
 	@bash tests/run/ccf-python >/dev/null
 	@$(GOTEST) -timeout 30m -p $(E2E_JOBS) $$(bash tests/run/test-packages e2e)
 
-years: need-go ## a consortium's life by the manual, with a power cut after each event: FOUNDER=0.6.0, 0.5.0, 0.4.0, 0.3.0 or 0.2.0 begins with that release, FIVE=1 has five nodes for a while, LINKS=100mbit,80ms runs it over slow links
+years: need-go ## a consortium's life by the manual, with a power cut after each event: FOUNDER=VERSION begins with that release, from 0.2.0 on, FIVE=1 has five nodes for a while, LINKS=100mbit,80ms runs it over slow links
 	$(GOTEST) ./tests/e2e/years -founder $(or $(FOUNDER),today) -five=$(or $(FIVE),0) -count=1 -v -timeout 30m
 
 hours: need-go ## five organisations over slow links, under load, faults, votes and a rival (needs root): DURATION=2h also judges trends, SEED=N draws other faults, RECORDS=DIR keeps the records
@@ -253,11 +254,7 @@ soak: storms powercuts damage ## what is run now and then, hours: 5000 simulatio
 	$(GOTEST) ./tests/robustness -run 'TestDeaths$$' -deaths 30m -count=1 -v -timeout 1h $(ROBUSTNESS_ARGS)
 	$(GOTEST) ./tests/e2e/moves -long -count=1 -v
 	now=$$(date +%s); $(MAKE) hours DURATION=2h SEED=$$now RECORDS=.cache/hours/$$now
-	$(MAKE) years FOUNDER=0.6.0
-	$(MAKE) years FOUNDER=0.5.0
-	$(MAKE) years FOUNDER=0.4.0
-	$(MAKE) years FOUNDER=0.3.0
-	$(MAKE) years FOUNDER=0.2.0
+	for version in $$(sed -n '/^0\.2\.0 /,$$s/ .*//p' tests/revision/releases.txt); do $(MAKE) years FOUNDER=$$version || exit; done
 	$(MAKE) years FIVE=1 LINKS=100mbit,80ms
 	$(MAKE) robustness LINKS=100mbit,80ms
 	$(MAKE) robustness ROBUSTNESS_ARGS='-run NoElection -steady 30m -v'
@@ -408,7 +405,13 @@ image: need-go ## the container image for amd64 and arm64, as an OCI layout in d
 	@node/deploy/images amd64 arm64
 
 packages: build ## .deb, .rpm and archives for Linux, macOS and Windows, and the client libraries, in dist (needs pip and npm)
-	@node/deploy/packages linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
+	@node/deploy/packages $(PLATFORMS)
+
+release: need-go ## release this commit as VERSION=1.2.3, once it has passed make test-all: CONTRIBUTING.md says what that does
+	@node/deploy/release "$(VERSION)"
+
+rehearsal: needs ## make release works in a scratch clone
+	@$(GOTEST) ./tests/release -count=1 -timeout 30m
 
 install: build ## the program, its manual and its unit under PREFIX (default /usr/local)
 	@node/deploy/stage $(BIN) "$(DESTDIR)" "$(or $(PREFIX),/usr/local)"

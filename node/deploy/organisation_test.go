@@ -16,18 +16,22 @@ func (r *release) export() string {
 	return " ledger node/deploy/chart --namespace ledger -f kubernetes/values.yaml "
 }
 
-// testExportedValues installs this chart with the values and the Secret that 0.6.0 exported, and
-// with the defaults of that release's chart, as --reuse-values passes them on.
+// testExportedValues offers this chart to the API server with the values and the Secret that each
+// release exports, and with the defaults of its chart, as --reuse-values passes them on.
 func testExportedValues(r *release) {
 	root := absolute(r.t, "../..")
-	program := fixture.Must(revision.Build(root, revision.Sixth, "./node/cmd/concordat"))(r.t)
-	r.do(fmt.Sprintf(`%[1]q init member alice
-		%[1]q init service alice.card --address alice.example.com:8000
-		%[1]q kubernetes export --namespace ledger
-		git -C %[2]q show %[3]s:node/deploy/"chart"/values.yaml > defaults.yaml
-		kubectl apply -f kubernetes/secret.yaml
-		helm install ledger node/deploy/chart --namespace ledger -f defaults.yaml -f kubernetes/values.yaml`,
-		program, root, revision.Sixth))
+	for _, earlier := range revision.Since("0.6.0") {
+		program := fixture.Must(revision.Build(root, earlier.Commit, "./node/cmd/concordat"))(r.t)
+		r.do(fmt.Sprintf(`mkdir %[4]s && cd %[4]s
+			%[1]q init member alice
+			%[1]q init service alice.card --address alice.example.com:8000
+			%[1]q kubernetes export --namespace ledger
+			git -C %[2]q show %[3]s:node/deploy/"chart"/values.yaml > defaults.yaml
+			kubectl create --dry-run=server -f kubernetes/secret.yaml
+			helm template ledger node/deploy/chart --namespace ledger -f defaults.yaml \
+				-f kubernetes/values.yaml | kubectl create --dry-run=server --warnings-as-errors -f -`,
+			program, root, earlier.Commit, earlier.Version))
+	}
 }
 
 const usualValues = `

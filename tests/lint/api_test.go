@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"go/importer"
 	"go/token"
@@ -13,7 +12,6 @@ import (
 	"io"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -22,10 +20,7 @@ import (
 
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/engine"
-	"concordat/tests/revision"
 )
-
-var writeAPI = flag.Bool("write-api", false, "add the exported names of the newest release")
 
 // built lists the packages that other people's programs are built with.
 var built = []string{
@@ -86,9 +81,6 @@ var notPromised = regexp.MustCompile(`^field witness\.Successor\.|` +
 // What is exported by the packages that others build on, and by the types that they need for it, is
 // still there as it was. Names may be added.
 func TestReleasedAPIIsUnchanged(t *testing.T) {
-	if *writeAPI {
-		writeReleased(t)
-	}
 	released := strings.Split(strings.TrimSpace(string(fixture.File(t, apiFile))), "\n")
 	now := exports(t, fixture.Root(t), nil)
 	if len(released) < 100 {
@@ -113,30 +105,6 @@ func TestAccessorsFreezeNoFurtherNames(t *testing.T) {
 		t.Errorf("%s has %d names that only accessors reach, want 1 to %d", apiFile, count,
 			frozenBehindAccessors)
 	}
-}
-
-// writeReleased adds the names of the newest release to the list.
-func writeReleased(t *testing.T) {
-	t.Helper()
-	lines := releasedExports(t, revision.Sixth, accessors)
-	for line := range strings.Lines(string(fixture.File(t, apiFile))) {
-		lines[strings.TrimSpace(line)] = true
-	}
-	fixture.Write(t, apiFile, strings.Join(slices.Sorted(maps.Keys(lines)), "\n")+"\n")
-}
-
-func releasedExports(t *testing.T, release string, opaque []string) map[string]bool {
-	t.Helper()
-	dir := t.TempDir()
-	archive := filepath.Join(t.TempDir(), "source.tar")
-	for _, args := range [][]string{{
-		"git", "-C", fixture.Root(t), "archive", "-o", archive, release,
-	}, {"tar", "-xf", archive, "-C", dir}} {
-		if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v: %s", args[0], err, out)
-		}
-	}
-	return exports(t, dir, opaque)
 }
 
 // exports lists what the packages export, a name a line. Packages have their names there,

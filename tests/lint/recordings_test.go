@@ -61,7 +61,7 @@ func sampleRepository(t *testing.T, hasRecordings bool, marks ...string) string 
 	}
 	for _, name := range []string{
 		".ci/run", "tests/run/stages", "tests/run/skipped", "tests/run/schedule", "tests/run/gotest",
-		"tests/run/tagged-tests",
+		"tests/run/tagged-tests", "tests/run/goflags",
 	} {
 		files[name] = string(fixture.File(t, fixture.Root(t), name))
 	}

@@ -2,6 +2,7 @@ package lint
 
 import (
 	"maps"
+	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -154,7 +155,7 @@ func TestEveryTestPackageIsInAStage(t *testing.T) {
 var outsideTheStages = map[string][]string{
 	"they run the stages": {
 		".ci/run", "tests/run/stages", "tests/run/schedule", "test", "test-checks", "test-rest",
-		"test-gate", "test-all", "test-some", "test-until", "recorded",
+		"test-gate", "test-all", "test-some", "test-until", "recorded", "tests/run/record",
 	},
 	".ci/run runs them, after make test without recordings": {"skipped", "tests/run/skipped"},
 	"stages run the same, in parts or shorter": {
@@ -165,6 +166,7 @@ var outsideTheStages = map[string][]string{
 	"the tests of node/deploy run their scripts": {
 		"image", "packages", "install", "node/deploy/images",
 	},
+	"tests/release runs them":  {"release", "node/deploy/release"},
 	"tests/kubernetes runs it": {"tests/kubernetes/cluster"},
 	"tests/systemd runs them": {
 		"tests/systemd/boot", "node/deploy/package/installed", "node/deploy/package/removing",

@@ -24,6 +24,8 @@ func TestAllPartsHaveOneVersion(t *testing.T) {
 	for _, place := range []struct{ file, pattern, want string }{
 		{"package.json", `^  "version": "(.*)"`, version},
 		{"node/client/typescript/package.json", `^  "version": "(.*)"`, version},
+		{"node/client/typescript/package-lock.json", `^  "version": "(.*)"`, version},
+		{"node/client/typescript/package-lock.json", `^      "version": "(.*)"`, version},
 		{"node/client/python/pyproject.toml", `^version = "(.*)"`, strings.Replace(version, "-dev", ".dev0", 1)},
 		{"CHANGELOG.md", `^## (.*)`, version},
 		{"node/deploy/chart/Chart.yaml", `^version: (.*)`, version},

@@ -15,16 +15,6 @@ import (
 	"concordat/tests/fixture/watchdog"
 )
 
-// The releases. What works with one of them works with every later version.
-const (
-	First  = "01415f1f1de0"
-	Second = "109eb085420d"
-	Third  = "859a509f98da"
-	Fourth = "41070105cb77"
-	Fifth  = "2cb6ce22ab5b"
-	Sixth  = "7c96443fcd6d"
-)
-
 // lockTimeout bounds the wait for another build of the same revision.
 const lockTimeout = 20 * time.Minute
 

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"flag"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -157,29 +159,52 @@ func TestEveryReleasedFlagIsAccepted(t *testing.T) {
 	}
 }
 
+var freeze = flag.Bool("freeze", false, "add today's commands and flags to released-flags.txt")
+
 // A version without -dev is a release, and so promises all commands and flags that its help shows.
 func TestAReleaseListsAllItsFlags(t *testing.T) {
-	listed := map[string][]string{}
-	for line := range strings.Lines(string(fixture.File(t, "testdata", "released-flags.txt"))) {
+	const file = "testdata/released-flags.txt"
+	listed := map[string][]string{} // the flags of each command
+	for line := range strings.Lines(string(fixture.File(t, file))) {
 		path, _, _ := strings.Cut(strings.TrimSpace(line), " -")
-		listed[path] = strings.Fields(line)
+		listed[path] = strings.Fields(line[len(path):])
 	}
 	var missing []string
 	visitCommands(Commands(), func(c *cobra.Command) {
 		path := c.CommandPath()
-		if listed[path] == nil && !c.Hidden {
-			missing = append(missing, path)
+		if _, ok := listed[path]; !ok {
+			missing, listed[path] = append(missing, path), nil
 		}
-		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
-			if !c.Hidden && !f.Hidden && f.Name != "help" && !slices.Contains(listed[path], "--"+f.Name) {
-				missing = append(missing, path+" --"+f.Name)
+		for _, name := range shownFlags(c) {
+			if !slices.Contains(listed[path], name) {
+				missing, listed[path] = append(missing, path+" "+name), append(listed[path], name)
 			}
-		})
+		}
 	})
-	if len(missing) > 0 && !strings.HasSuffix(Version, "-dev") {
-		t.Errorf("add these to released-flags.txt, or end the version with -dev:\n%s",
+	if *freeze {
+		var text strings.Builder
+		for _, path := range slices.Sorted(maps.Keys(listed)) {
+			slices.Sort(listed[path])
+			text.WriteString(strings.Join(append([]string{path}, listed[path]...), " ") + "\n")
+		}
+		fixture.Write(t, file, text.String())
+	} else if len(missing) > 0 && !strings.HasSuffix(Version, "-dev") {
+		t.Errorf("these are not in %s, so release with make release:\n%s", file,
 			strings.Join(missing, "\n"))
 	}
+}
+
+// shownFlags returns the long and short names of a command's own flags, as its help shows them.
+func shownFlags(c *cobra.Command) (names []string) {
+	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		if f.Hidden || f.Name == "help" {
+			return
+		}
+		if names = append(names, "--"+f.Name); f.Shorthand != "" {
+			names = append(names, "-"+f.Shorthand)
+		}
+	})
+	return names
 }
 
 func TestAnEarlierNameSetsItsFlagSilently(t *testing.T) {

@@ -53,11 +53,17 @@ func TestWhatTheFifthReleaseStoredOpens(t *testing.T) {
 
 // 0.6.0 adds hybrid keys and shares, padded entries, readers, keyring reports, and the instruction
 // to recover. This version obeys that instruction, and finds all the rest in the recovered service.
-func TestWhatTheSixthReleaseStoredOpens(t *testing.T) {
+func TestWhatLaterReleasesStoredOpens(t *testing.T) {
+	for _, release := range revision.Since("0.6.0") {
+		t.Run(release.Version, func(t *testing.T) { openWhatAReleaseStored(t, release.Commit) })
+	}
+}
+
+func openWhatAReleaseStored(t *testing.T, release string) {
 	const note = "the note on Ben"
 	list := orgs.New(t, "alice", "auditor")
 	alice, auditor := list[0], list[1]
-	alice.Program = fixture.Must(revision.Build(fixture.Root(t), revision.Sixth, "./node/cmd/concordat"))(t)
+	alice.Program = fixture.Must(revision.Build(fixture.Root(t), release, "./node/cmd/concordat"))(t)
 	auditor.Program = alice.Program
 	alice.Run("concordat init member alice --post-quantum").Exits(0)
 	alice.Run("concordat init service alice.card --closed --address " + alice.Address).Exits(0)

@@ -64,10 +64,9 @@ func TestAnUpgradeNodeByNode(t *testing.T) {
 
 // Nodes before 0.4.0 do not know the request to dial back.
 func TestANodeOfAnEarlierReleaseIsReached(t *testing.T) {
-	releases := []string{revision.First, revision.Third, revision.Fourth, revision.Fifth, revision.Sixth}
-	for _, release := range releases {
-		t.Run(release, func(t *testing.T) {
-			released := fixture.Must(revision.Build(fixture.Root(t), release, "./node/cmd/concordat"))(t)
+	for _, release := range append(revision.Since("0.3.0"), revision.Releases()[0]) {
+		t.Run(release.Version, func(t *testing.T) {
+			released := fixture.Must(revision.Build(fixture.Root(t), release.Commit, "./node/cmd/concordat"))(t)
 			// The service has no app: the usual one needs features that the first release lacks.
 			w := &testService{Service: service.Start(t,
 				service.Options{Nodes: 1, JoinerBinary: released})}

@@ -21,10 +21,9 @@ import (
 // two and three new nodes. Alice never votes, since the others are a majority.
 func TestPowerCutsDuringAnUpgrade(t *testing.T) {
 	t.Parallel()
-	t.Run("0.6.0", func(t *testing.T) { upgradeWithPowerCuts(t, revision.Sixth) })
-	t.Run("0.5.0", func(t *testing.T) { upgradeWithPowerCuts(t, revision.Fifth) })
-	t.Run("0.4.0", func(t *testing.T) { upgradeWithPowerCuts(t, revision.Fourth) })
-	t.Run("0.3.0", func(t *testing.T) { upgradeWithPowerCuts(t, revision.Third) })
+	for _, release := range revision.Since("0.3.0") {
+		t.Run(release.Version, func(t *testing.T) { upgradeWithPowerCuts(t, release.Commit) })
+	}
 }
 
 // foundWithRelease returns a service of a release, whose followers run this program.

@@ -21,10 +21,6 @@ func (c *consortium) install(release string) {
 	}
 }
 
-func (c *consortium) foundWithSixth() { c.foundWithUp(revision.Sixth) }
-
-func (c *consortium) foundWithFifth() { c.foundWithUp(revision.Fifth) }
-
 func (c *consortium) foundWithFourth() { c.foundWithUp(revision.Fourth) }
 
 // foundWithUp leaves NodeProgram empty, so that the members run `concordat up` of a release.

@@ -10,12 +10,13 @@ import (
 	"time"
 
 	"concordat/tests/fixture/watchdog"
+	"concordat/tests/revision"
 	"concordat/tests/service"
 	"concordat/tests/wan/wantest"
 )
 
 var founder = flag.String("founder", "today",
-	"the version that founds: today, 0.6.0, 0.5.0, 0.4.0, 0.3.0 or 0.2.0")
+	"the version that founds: today, or a release since 0.2.0")
 
 var five = flag.Bool("five", false, "a fifth organisation joins after the fourth, and leaves again")
 
@@ -58,16 +59,6 @@ var lives = map[string][]event{
 		{"three found it", (*consortium).found, noBudget},
 		admission, lostKeys, move, expulsion, rotation, wayBack, upgrade, lostDisks,
 	},
-	"0.6.0": {
-		{"three found it", (*consortium).foundWithSixth, noBudget},
-		wayBack, upgrade, postQuantum,
-		admission, lostKeys, move, expulsion, rotation, lostDisks,
-	},
-	"0.5.0": {
-		{"three found it", (*consortium).foundWithFifth, noBudget},
-		wayBack, upgrade, postQuantum,
-		admission, lostKeys, move, expulsion, rotation, lostDisks,
-	},
 	"0.4.0": {
 		{"three found it", (*consortium).foundWithFourth, noBudget},
 		wayBack, upgrade,
@@ -84,6 +75,17 @@ var lives = map[string][]event{
 		{"three found and upgrade it", (*consortium).foundAndUpgradeSecond, noBudget},
 		admission, lostKeys, move, expulsion, rotation, lostDisks,
 	},
+}
+
+// Releases since 0.5.0 all have the same life.
+func init() {
+	for _, release := range revision.Since("0.5.0") {
+		lives[release.Version] = []event{
+			{"three found it", func(c *consortium) { c.foundWithUp(release.Commit) }, noBudget},
+			wayBack, upgrade, postQuantum,
+			admission, lostKeys, move, expulsion, rotation, lostDisks,
+		}
+	}
 }
 
 func TestYears(t *testing.T) {
