@@ -212,7 +212,8 @@ func TestHelpListsTargets(t *testing.T) {
 
 // With other flags than the programs have, tests would compile each dependency once more.
 func TestMakeAndGotestPutTheSameFlagsBeforeTheUsers(t *testing.T) {
-	const own = "-trimpath -gcflags=all=-dwarf=false -ldflags=-w"
+	own := outputLines(t, "env", "GOFLAGS=", "tests/run/goflags")[0]
+	fixture.Contains(t, own, "-trimpath ")
 	fakeGo := fixture.Save(t, "go", "#!/bin/sh\n[ $1 != test ] || printenv GOFLAGS\n")
 	fixture.Check(t, os.Chmod(fakeGo, 0o755))
 	for given, want := range map[string]string{
