@@ -62,6 +62,15 @@ func collectPaths(key string, v reflect.Value, isPath bool) (found []keyedPath) 
 	return found
 }
 
+// Paths returns the files and folders that the configuration names, by their keys.
+func (n *Node) Paths() map[string]string {
+	paths := map[string]string{}
+	for _, p := range collectPaths("", reflect.ValueOf(n), false) {
+		paths[p.key] = p.name
+	}
+	return paths
+}
+
 // TrimFolder removes a folder from the start of all paths that lead into it, for a node that works
 // in that folder and not above it. Other paths stay as they are.
 func (n *Node) TrimFolder(folder string) {

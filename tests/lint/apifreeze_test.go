@@ -21,7 +21,9 @@ func TestTheNewestReleasesNamesAreListed(t *testing.T) {
 	names := releasedExports(t, revision.Newest().Commit, accessors)
 	listed := strings.Split(strings.TrimSpace(string(fixture.File(t, apiFile))), "\n")
 	if *freeze {
-		listed = slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(listed, maps.Keys(names)))))
+		listed = slices.AppendSeq(listed, maps.Keys(names))
+		slices.Sort(listed)
+		listed = slices.Compact(listed)
 		fixture.Write(t, apiFile, strings.Join(listed, "\n")+"\n")
 	}
 	for name := range names {

@@ -38,7 +38,8 @@ func TestTheChangelogsReleasesAgreeWithTheTable(t *testing.T) {
 	}
 	for i, r := range releases {
 		fixture.Equal(t, headings[i][1], r.Version)
-		fixture.Equal(t, len(headings[i][2]) >= 7 && strings.HasPrefix(r.Commit, headings[i][2]), true,
+		named := headings[i][2]
+		fixture.Equal(t, len(named) >= 7 && strings.HasPrefix(r.Commit, named), true,
 			"the changelog names the commit", r.Commit)
 		fixture.Equal(t, ownVersion(t) == r.Version, false, "this version is released already")
 		outputLines(t, "git", "merge-base", "--is-ancestor", r.Commit, "HEAD")
@@ -124,6 +125,7 @@ func TestMakeReleaseRefuses(t *testing.T) {
 		{"touch new; " + pass + "rm new", "0.10.0", notPassed},
 		{"DURING='touch new' " + pass + "rm new", "0.10.0", notPassed},
 		{"ALLOW_SKIP=1 " + pass + ":", "0.10.0", notPassed},
+		{"GOFLAGS=-run=None " + pass + ":", "0.10.0", notPassed},
 		{"TEST_ENGINE=plain " + pass + ":", "0.10.0", notPassed},
 	} {
 		printed, err := runIn(t, releasableRepository(t), c.before+

@@ -41,7 +41,8 @@ func (c clone) run(script string) string {
 // release has had.
 func newClone(t *testing.T) clone {
 	c := clone{t, t.TempDir()}
-	c.run(`git clone --quiet --bare "$ROOT" origin && git clone --quiet origin work && cd work
+	c.run(`git clone --quiet --bare "$ROOT" origin && git -C origin tag | xargs -r git -C origin tag --delete
+		git clone --quiet origin work && cd work
 		git config user.name a && git config user.email a@example.com && git config commit.gpgsign false
 		git switch --quiet --create rehearsal
 		git --work-tree="$ROOT" add --all && git commit --quiet --allow-empty -m copy && git reset --quiet --hard
@@ -74,8 +75,8 @@ func TestARelease(t *testing.T) {
 	c.passAllStages()
 	out, err = c.try(release + "linux/unknown")
 	fixture.Fails(t, err, "exit status 2")
-	fixture.Contains(t, out, "it failed, and the branch is at "+start[:8]+" again")
-	fixture.Equal(t, c.run("git rev-parse HEAD; git status --porcelain"), start)
+	fixture.Contains(t, out, "it failed, and your branch is as it was")
+	fixture.Equal(t, c.run("git rev-parse HEAD; git status --porcelain; git worktree list | sed 1d"), start)
 
 	out = c.run(release + "linux/" + runtime.GOARCH)
 	released := c.run("git rev-parse HEAD^")
@@ -94,7 +95,7 @@ func (c clone) checkPackages(version, commit string) {
 	fixture.Contains(c, printed, "concordat "+version+"\n", commit[:12])
 }
 
-// checkPrintedCommands runs them, with a stand-in for gh that lists the files which it would upload.
+// checkPrintedCommands runs them, with a stand-in for gh that lists the files to upload.
 func (c clone) checkPrintedCommands(out, version, commit string) {
 	commands := regexp.MustCompile(`(?m)^  (git|gh) .*`).FindAllString(out, -1)
 	uploaded := c.run(`gh() { ls "${@:7}"; }` + "\n" + strings.Join(commands, "\n"))

@@ -60,7 +60,7 @@ func (a *app) runNode(ctx context.Context, p *run.Process, f run.Flags) error {
 	if f.Check {
 		return a.printValid(s)
 	}
-	if err := a.guardNodeOutputs(s.Config.Output); err != nil {
+	if err := a.guardNodeOutputs(s.Config); err != nil {
 		return err
 	}
 	return p.Serve(ctx, s)

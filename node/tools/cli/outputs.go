@@ -6,6 +6,7 @@ package cli
 
 import (
 	"cmp"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -18,6 +19,7 @@ import (
 	"concordat/node/config"
 	"concordat/node/tools/auditreport"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/cli/gov"
 	"concordat/node/tools/founding"
 	"concordat/node/tools/outguard"
 )
@@ -33,23 +35,22 @@ type outputPath struct {
 	earlier string
 	// files returns the files that the command writes. If it is nil, that is the path itself.
 	files func(path string) []string
-	// isKeptCurrent: see outguard.Output.
-	isKeptCurrent bool
+	// keepsCertificate is set if the command keeps a certificate in that file current.
+	keepsCertificate bool
 }
 
-// The beginnings of results that can quote a certificate, or lie in a folder that the command reads.
+// The beginnings of results that can quote a certificate, or lie in a folder of inputs.
 const (
 	preparedRequest = `^\{\s*"type":.*\s*"path":`
-	proofOrReceipt  = `^\{"version":"concordat-proof/|^\{[\s\S]*"(leaf|leaf_components)"\s*:`
-	disclosedRows   = `^\{"(view|seqno)":|^\x{feff}?view,seqno,`
-	// anyCertificate is for a file whose purpose is to have the certificate of the day.
-	anyCertificate = `^(\s*-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----)+\s*$`
+	proofOrReceipt  = `^\{"version":"concordat-proof/|` +
+		`^\{[\s\S]*("leaf_components"\s*:\s*\{|"leaf"\s*:\s*"[0-9a-f]{64}")`
+	disclosedRows = `^\{"(view|seqno)":|^\x{feff}?view,seqno,`
 )
 
 // outputPaths has the entries of single commands first, because the first match counts.
 var outputPaths = []outputPath{
 	{command: "app new", name: "NAME"},
-	{command: "attest verify", name: "--pin"},
+	{command: "attest verify", name: "--pin", earlier: `"service_certificate"`},
 	ledgerCopy("backup restore", "DIR"),
 	ledgerCopy("backup run", "PLACE"),
 	{command: "disclosure fetch", name: "--out", earlier: disclosedRows},
@@ -58,8 +59,7 @@ var outputPaths = []outputPath{
 	{command: "disclosure verify", name: "--out", earlier: disclosedRows},
 	{command: "encrypt-key", name: "COPY"},
 	ledgerCopy("follow", "--into"),
-	// Only the ledger can tell a follower's key from others, so this command asks again.
-	{command: "gov follower-key", name: "--follower-key", earlier: `PRIVATE KEY-----`},
+	{command: "gov follower-key", name: "--follower-key", earlier: gov.AnyPrivateKey},
 	{command: "image disk", name: "FILE"},
 	{command: "model pack", name: "PACKED"},
 	{command: "upgrade config", name: "FILE", files: withSuffix(".before")},
@@ -83,7 +83,7 @@ var outputPaths = []outputPath{
 // ledgerCopy is a folder with a copy of a ledger, and with the certificate that belongs to that.
 func ledgerCopy(command, name string) outputPath {
 	return outputPath{
-		command: command, name: name, earlier: anyCertificate, isKeptCurrent: true,
+		command: command, name: name, keepsCertificate: true,
 		files: func(dir string) []string {
 			return []string{dir, filepath.Join(dir, "service_cert.pem")}
 		},
@@ -135,7 +135,8 @@ func (o *outputPath) expand(path string) (outputs []outguard.Output) {
 	}
 	for _, file := range files {
 		outputs = append(outputs, outguard.Output{
-			Path: file, Source: o.name, Earlier: o.earlier, IsKeptCurrent: o.isKeptCurrent,
+			Path: file, Source: o.name, Earlier: o.earlier,
+			IsCertificate: o.keepsCertificate, IsKeptCurrent: o.keepsCertificate,
 		})
 	}
 	return outputs
@@ -180,8 +181,8 @@ const textArguments = "ADDRESS PATH PROPOSAL_ID TRANSACTION_ID URL"
 
 var argumentWord = regexp.MustCompile(`[A-Z][A-Z_]+`)
 
-// argumentPaths returns the paths among a command's arguments. If the usage has optional or repeated
-// ones the names may be shifted, but no such command has an argument that is an output.
+// argumentPaths returns the paths among a command's arguments. If the usage has optional or
+// repeated ones the names may be shifted, but no such command has an argument that is an output.
 func argumentPaths(c *cobra.Command, args []string) (paths []namedPath) {
 	words := argumentWord.FindAllString(c.Use, -1)
 	for i, arg := range args {
@@ -209,13 +210,27 @@ func profilePaths(c *cobra.Command) []string {
 }
 
 // guardNodeOutputs does the same for the files that a node's configuration names. The node itself
-// protects other files from its PID file, and keeps a copy of a service's certificate.
-func (a *app) guardNodeOutputs(files config.Output) error {
+// protects other files from its PID file.
+func (a *app) guardNodeOutputs(c *config.Node) error {
+	files := c.Output
 	outputs := []outguard.Output{
-		{Path: files.NodeCert, Source: "output_files.node_certificate_file", Earlier: anyCertificate},
+		{Path: files.NodeCert, Source: "output_files.node_certificate_file", IsCertificate: true},
 		{Path: files.NodeAddress, Source: "output_files.node_to_node_address_file"},
 		{Path: files.RPCAddresses, Source: "output_files.rpc_addresses_file"},
 		{Path: files.Proposal, Source: "output_files.join_proposal_file"},
+	}
+	var inputs []string
+	for key, path := range c.Paths() {
+		if key == "command.service_certificate_file" && hasWord("Start Recover", c.Command.Type) {
+			outputs = append(outputs,
+				outguard.Output{Path: path, Source: key, IsCertificate: true, IsKeptCurrent: true})
+		} else if info, err := os.Stat(path); err == nil && !info.IsDir() &&
+			!strings.HasPrefix(key, "output_files.") {
+			inputs = append(inputs, path)
+		}
+	}
+	if err := a.GuardInputs(inputs...); err != nil {
+		return err
 	}
 	isListed := map[string]bool{"": true} // a configuration may discard several in one file
 	for _, o := range outputs {

@@ -148,24 +148,29 @@ func TestNoOutputReplacesAnInput(t *testing.T) {
 	}
 	fixture.Check(t, os.Symlink("doc", "doc.cose"))
 	fixture.Check(t, os.MkdirAll("workspace/sandbox_common/app", 0o755))
+	fixture.Write(t, "tls.json", `{"leaf": "…", "key": "-----BEGIN PRIVATE KEY-----"}`)
+	const node = "node --config node/config.json --set "
 	const reads, inFolder = "is a file that this command reads", "belongs to the folder"
 	for line, want := range map[string]string{
-		"call /app/x -d @body.json --receipt body.json":                        reads,
-		"call /app/x --save-receipt concordat.profile.json":                    reads,
-		"call /app/x --save-receipt node/config.json":                          inFolder,
-		"gov propose body.json --prepare ./body.json":                          reads,
-		"gov vote 12345678 --ballot rules.js --prepare rules.js":               reads,
-		"gov admit alice.card --prepare alice.card":                            reads,
-		"gov new set_constitution --file rules.js --add-to rules.js":           reads,
-		"gov new set_js_app --app notes --prepare notes/app.json":              inFolder,
-		"gov follower-key --follower-key member_privk.pem":                     reads,
-		"app deploy notes --prepare notes/app.json":                            inFolder,
-		"model replay m.onnx claims.json answer.json":                          reads,
-		"model replay m.onnx body.json answer.json --save-receipt claims.json": "is also the file of",
-		"register doc":                        reads,
-		"register doc --out issuer_privk.pem": reads,
-		"dev workspace/sandbox_common/app":    "would be emptied",
-		"node --config node/config.json --set output_files.rpc_addresses_file=member_privk.pem": "holds a private key",
+		"call /app/x -d @body.json --receipt body.json":                                     reads,
+		"call /app/x --save-receipt concordat.profile.json":                                 reads,
+		"call /app/x --save-receipt node/config.json":                                       inFolder,
+		"gov propose body.json --prepare ./body.json":                                       reads,
+		"gov vote 12345678 --ballot rules.js --prepare rules.js":                            reads,
+		"gov admit alice.card --prepare alice.card":                                         reads,
+		"gov new set_constitution --file rules.js --add-to rules.js":                        reads,
+		"gov new set_js_app --app notes --prepare notes/app.json":                           inFolder,
+		"gov follower-key --follower-key member_privk.pem":                                  reads,
+		"app deploy notes --prepare notes/app.json":                                         inFolder,
+		"model replay m.onnx claims.json answer.json":                                       reads,
+		"model replay m.onnx body.json answer.json --save-receipt claims.json":              "is also the file of",
+		"call /app/x --save-receipt tls.json":                                               "holds a private key",
+		node + "output_files.node_certificate_file=node/members/alice/member_cert.pem":      reads,
+		node + "command.service_certificate_file=member_privk.pem --set command.type=Start": "holds a private key",
+		"register doc":                                            reads,
+		"register doc --out issuer_privk.pem":                     reads,
+		"dev workspace/sandbox_common/app":                        "would be emptied",
+		node + "output_files.rpc_addresses_file=member_privk.pem": "holds a private key",
 	} {
 		runCLI(t, strings.Fields(line)...).Exits(exitUsage).PrintsStderr(want, "Nothing was sent or changed")
 	}
@@ -184,11 +189,18 @@ func TestAnEarlierResultMayBeReplaced(t *testing.T) {
 	}
 }
 
+func TestAPinMayLieInItsApp(t *testing.T) {
+	t.Chdir(t.TempDir())
+	fixture.Write(t, "pin.json", `{"service_certificate": ""}`)
+	got := runCLI(t, "attest", "verify", "https://127.0.0.1:1", "--app", ".", "--pin", "pin.json")
+	fixture.Equal(t, strings.Contains(got.Errs, "Nothing was sent"), false, got)
+}
+
 // The certificate in a copy's folder may be the one that the command trusts.
 func TestACopyKeepsItsCertificateCurrent(t *testing.T) {
 	t.Chdir(t.TempDir())
 	_, cert := receiptWithClaims(t, "")
-	fixture.Write(t, "service_cert.pem", string(cert))
+	fixture.Write(t, "service_cert.pem", "subject=CN = CCF Service\n"+string(cert))
 	restore := []string{"backup", "restore", "missing", "."}
 	fixture.Equal(t, strings.Contains(runCLI(t, restore...).Errs, "Nothing was sent"), false)
 	fixture.Write(t, "service_cert.pem", string(cert)+string(fixture.Must(pki.Key(t).PEM())(t)))

@@ -43,14 +43,6 @@ func FileOf(followerDir string) File {
 	return File(followerDir + fileSuffix)
 }
 
-// FollowerDir returns the folder whose FileOf this is, "" for a name of another form.
-func (f File) FollowerDir() string {
-	if dir, ok := strings.CutSuffix(string(f), fileSuffix); ok {
-		return dir
-	}
-	return ""
-}
-
 func (f File) pending() string { return string(f) + ".new" }
 
 // Names has the pending file first, so that a reader does not miss a key while it is renamed.
@@ -101,9 +93,16 @@ func (f File) Settle(cert string) error {
 // the ledger no longer names it.
 const mark = "This is the key of a Concordat follower.\n"
 
-// FindForeign returns the name of a file that Generate and Settle would replace although it may have
-// no follower's key, or "". inForce is the certificate that the member has named now, or "".
-func (f File) FindForeign(inForce string) string {
+// FindForeign returns the name of a file that Generate and Settle would replace although it may
+// have no follower's key, or "". inForce is the certificate that the member has named now, or "".
+// isFollowerDir recognises the folder of a follower.
+func (f File) FindForeign(inForce string, isFollowerDir func(string) bool) string {
+	// Releases up to 0.6.0 wrote no mark. Unlike keygen, they wrote no certificate either.
+	if dir, ok := strings.CutSuffix(string(f), fileSuffix); ok && isFollowerDir(dir) {
+		if _, err := os.Stat(dir + "_cert.pem"); errors.Is(err, fs.ErrNotExist) {
+			return ""
+		}
+	}
 	for _, name := range f.Names() {
 		text, err := textfile.ReadBounded(name, textfile.MaxTextSize)
 		if errors.Is(err, fs.ErrNotExist) || err == nil && len(text) == 0 ||
@@ -179,6 +178,10 @@ func Ensure(ctx context.Context, c *client.Client, m *client.Member, f File,
 			say("your follower's key is not in this folder: if the follower is to run here, `concordat gov follower-key` names a new one")
 		}
 		return f.Settle(status.Cert)
+	}
+	if name := f.FindForeign("", func(string) bool { return true }); name != "" {
+		say(fmt.Sprintf("your follower gets no key of its own yet, because %s has another key: `concordat gov follower-key --follower-key FILE` makes one elsewhere", filepath.Base(name)))
+		return nil
 	}
 	cert, err := f.certifyFirst()
 	if err != nil {

@@ -45,6 +45,8 @@ func isCOSE(head []byte) bool { return bytes.HasPrefix(head, []byte{0xd2, 0x84})
 
 var (
 	sealedSecret = regexp.MustCompile(`^\{"aad_text":`)
+	// kubernetesSecret matches a manifest, whose keys are in base64.
+	kubernetesSecret = regexp.MustCompile(`(?m)^kind: Secret\s*$`)
 	// followerSealKey matches the file that `concordat follow` makes for --seal-key.
 	followerSealKey = regexp.MustCompile(`^[A-Z2-7]{52}\s*$`)
 )
@@ -63,7 +65,7 @@ func identifyContent(head []byte) string {
 		return isSnapshotOrTail
 	case sealedSecret.Match(head):
 		return holdsSecret
-	case followerSealKey.Match(head):
+	case followerSealKey.Match(head) || kubernetesSecret.Match(head):
 		return holdsSecretKey
 	}
 	switch found := credential.Detect(head); {

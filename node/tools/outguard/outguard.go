@@ -1,5 +1,5 @@
 // Package outguard keeps a command's output from destroying a file that cannot be made again, or
-// that the command reads. It only looks at files. Commands ask it before they send or sign anything.
+// that the command reads. It only looks at files, before the command sends or signs anything.
 //
 // It refuses what it recognises and allows the rest, since scripts reuse their output files.
 package outguard
@@ -22,6 +22,8 @@ type Output struct {
 	// Earlier is a regular expression for the beginning of a result of this same output, which may
 	// be replaced whatever it quotes. It is "" if such results need no exception.
 	Earlier string
+	// IsCertificate makes every certificate without a private key an earlier result.
+	IsCertificate bool
 	// IsKeptCurrent allows an earlier result to be an input too, as a certificate that the command
 	// trusts and then renews.
 	IsKeptCurrent bool
@@ -57,13 +59,14 @@ func (o Output) findObstacle(others []Output, inputs []string) string {
 		return "" // a pipe or a device loses nothing, and a folder cannot be replaced
 	}
 	head, isReadable := readHead(o.Path)
-	isEmpty := err != nil || isReadable && len(bytes.TrimSpace(head)) == 0
-	isReplaceable := isEmpty || o.Earlier != "" && regexp.MustCompile(o.Earlier).Match(head)
-	if !isReplaceable {
-		if what := identify(filepath.Base(Resolve(o.Path)), head); what != "" {
-			return what
-		}
-	} else if o.IsKeptCurrent {
+	what := identify(filepath.Base(Resolve(o.Path)), head)
+	isReplaceable := err != nil || isReadable && len(bytes.TrimSpace(head)) == 0 ||
+		o.IsCertificate && what == holdsCertificate ||
+		o.Earlier != "" && regexp.MustCompile(o.Earlier).Match(head)
+	switch {
+	case !isReplaceable && what != "":
+		return what
+	case isReplaceable && o.IsKeptCurrent:
 		return ""
 	}
 	for _, input := range inputs {

@@ -64,7 +64,8 @@ func TestCredentialsAreRefusedInEveryForm(t *testing.T) {
 			fixture.Fails(t, checkOne(fixture.Save(t, form, content)), form+" "+c.want+". Nothing was")
 		}
 	}
-	store := fixture.Must(pkcs12.Modern.Encode(fixture.Must(x509.ParsePKCS8PrivateKey(derOf(key)))(t),
+	parsedKey := fixture.Must(x509.ParsePKCS8PrivateKey(derOf(key)))(t)
+	store := fixture.Must(pkcs12.Modern.Encode(parsedKey,
 		fixture.Must(x509.ParseCertificate(derOf(cert)))(t), nil, "phrase"))(t)
 	for content, want := range map[string]string{
 		string(store): holdsPrivateKey, string(cert) + string(key): holdsPrivateKey,
@@ -72,6 +73,7 @@ func TestCredentialsAreRefusedInEveryForm(t *testing.T) {
 		`{"kty": "EC", "crv": "P-256", "d": "AQ"}`:           holdsPrivateKey,
 		string(fixture.Must(hybrid.PublicPEM())(t)):          holdsPublicKey,
 		strings.Repeat("K7", 26) + "\n":                      holdsSecretKey,
+		"apiVersion: v1\nkind: Secret\n":                     holdsSecretKey,
 		keyring.Magic + "keyring_":                           isKeyring,
 	} {
 		fixture.Fails(t, checkOne(fixture.Save(t, "file", content)), want)

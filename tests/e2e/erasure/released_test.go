@@ -77,14 +77,15 @@ func openWhatAReleaseStored(t *testing.T, release string) {
 	} {
 		alice.Run("concordat gov new " + action + " --vote").Exits(0)
 	}
-	fetchText(t, alice.Client(), "ben/notes/2", nil)
-	alice.Run("concordat call /app/people/ben/notes/2 --as member -X POST --save-receipt ben.json -d '" +
-		note + "'").Exits(0)
+	service.Wait(t, "the node has its keyring, and stores the note", func() bool {
+		return alice.Run("concordat call /app/people/ben/notes/2 --as member -X POST "+
+			"--save-receipt ben.json -d '"+note+"'").Code == 0
+	})
 	alice.Run("concordat gov upgrade --vote " + service.Binary(t)).Exits(0)
-	alice.Run("concordat backup run backup").Exits(0)
+	alice.Run("concordat backup run backup --label tape").Exits(0)
 	alice.Run("concordat backup restore backup restored").Exits(0)
 	alice.Run("concordat gov report-keyring restored").Exits(0)
-	alice.Run("concordat backup run backup").Exits(0)
+	alice.Run("concordat backup run backup --label tape").Exits(0)
 	alice.Node.Signal(os.Interrupt)
 	alice.Node.WaitExit()
 	fixture.Check(t, os.RemoveAll(alice.Path("node")))
@@ -94,11 +95,12 @@ func openWhatAReleaseStored(t *testing.T, release string) {
 	alice.Run("concordat ledger verify restored/ledger --service-cert ca_cert.pem --receipt ben.json").
 		Exits(0).Prints("post-quantum from seqno 1 on")
 	alice.Run("concordat ledger show restored/ledger --governance --replay --service-cert ca_cert.pem").
-		Exits(0).Prints("keyring")
+		Exits(0).Prints("reader auditor set", "discrepancies: 0")
 	alice.StartNode()
 	alice.Node.WaitOutput("the public ledger is read")
 	alice.Run("concordat recover approve").Exits(0).Prints("the service is open")
 	fixture.Equal(t, fetchText(t, alice.Client(), "ben/notes/2", nil), note)
+	alice.Run("concordat call /node/keyring --as member").Exits(0).Prints(`"tape"`)
 	copyLedger := "concordat backup run copy --service-cert ../alice/ca_cert.pem --url https://" + alice.Address
 	auditor.Run(copyLedger).Fails().PrintsStderr("closed")
 	auditor.Run(copyLedger + " --reader-key auditor_privk.pem").Exits(0)

@@ -216,6 +216,16 @@ func TestANewFollowerKeyReplacesNoOtherKey(t *testing.T) {
 		alice.Run(line + name).Exits(exitUsage).PrintsStderr("Nothing was sent or changed")
 		fixture.SlicesEqual(t, fixture.File(t, alice.Path(name)), before, name)
 	}
+	// By the name of the follower's folder, its key would be the member's or the operator's.
+	for _, name := range []string{"member", "operator"} {
+		alice.Run("concordat follow https://" + alice.Address + " --once --allow virtual --into " + name).Exits(0)
+		alice.Run("concordat login " + name + " --memory " + name + " --url https://" + alice.Address +
+			" --service-cert ca_cert.pem --member-cert member_cert.pem --member-key member_privk.pem").Exits(0)
+		alice.Run("concordat gov follower-key --profile "+name).Exits(exitUsage).
+			PrintsStderr(name+"_privk.pem", "Nothing was sent or changed")
+	}
+	fixture.Write(t, alice.Path("operator_privk.pem.new"), string(fixture.File(t, alice.Path("own_privk.pem"))))
+	alice.Run(line + "operator_privk.pem own_cert.pem").Exits(exitUsage).PrintsStderr("Nothing was sent")
 	alice.Run("concordat gov follower-key own_cert.pem").Exits(0)
 	alice.Run(line + "own_privk.pem").Exits(0) // the ledger names it
 	alice.Run("concordat gov follower-key --remove").Exits(0)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 
 	"github.com/spf13/cobra"
 
@@ -44,6 +45,11 @@ func (a app) followerKeyCmd() *cobra.Command {
 			if p := cmdutil.ActiveProfile(c); f.file == "" && p != nil && p.Memory != "" &&
 				p.MemberCert == f.signer.MemberCert {
 				f.file = string(followerkeys.FileOf(p.Memory))
+				if err := a.GuardOutputs(outguard.Output{
+					Path: f.file, Source: "--follower-key", Earlier: AnyPrivateKey,
+				}); err != nil {
+					return err
+				}
 			}
 			if err := f.validate(args); err != nil {
 				return err
@@ -79,6 +85,11 @@ func (a app) runFollowerKey(ctx context.Context, f *followerKeyFlags, args []str
 	status, err := service.FollowerKey(ctx, m.ID)
 	if err != nil {
 		return fmt.Errorf("asking for your follower's key, which takes nodes of version 0.5.0 or later: %w", err)
+	}
+	if !f.remove {
+		if err := f.checkKeyFile(status.Cert, len(args) == 0); err != nil {
+			return err
+		}
 	}
 	cert, err := f.nextCert(status, args)
 	if err != nil {
@@ -119,7 +130,7 @@ func (f *followerKeyFlags) nextCert(now *witness.FollowerKeyStatus, args []strin
 	case !now.Allowed:
 		return "", cmdutil.Refused(fmt.Errorf("%w: propose it with `concordat gov new set_follower_keys --vote`", followerkey.ErrNoRule))
 	case len(args) == 0:
-		return f.generateKey(now.Cert)
+		return followerkeys.File(f.file).Generate(now.Cert)
 	}
 	text, err := f.Credentials.ReadCert(args[0])
 	if err != nil {
@@ -132,18 +143,25 @@ func (f *followerKeyFlags) nextCert(now *witness.FollowerKeyStatus, args []strin
 	return string(keys.CertPEM(cert.Raw)), nil
 }
 
-// generateKey makes the next key, unless it would take the place of a key with another purpose.
-func (f *followerKeyFlags) generateKey(inForce string) (cert string, err error) {
+// AnyPrivateKey matches what --follower-key may name, as far as a look at the file can tell. Only the
+// ledger tells a follower's key from other keys, so the command checks again.
+const AnyPrivateKey = `PRIVATE KEY-----`
+
+// checkKeyFile refuses to let a pending key take the place of a key with another purpose.
+func (f *followerKeyFlags) checkKeyFile(inForce string, makesKey bool) error {
 	file := followerkeys.File(f.file)
-	dir := file.FollowerDir()
-	isUsualPlace := !f.isFileNamed || dir != "" && follow.IsFollowerDir(dir)
-	if name := file.FindForeign(inForce); name != "" && !isUsualPlace {
-		return "", cmdutil.UsageError(&outguard.Refusal{
-			Output: outguard.Output{Path: name, Source: "--follower-key"},
-			Reason: "holds a private key or other data, and not your follower's key",
-		})
+	if _, err := os.Stat(file.Names()[0]); f.file == "" || !makesKey && err != nil {
+		return nil
 	}
-	return file.Generate(inForce)
+	name := file.FindForeign(inForce,
+		func(dir string) bool { return !f.isFileNamed || follow.IsFollowerDir(dir) })
+	if name == "" {
+		return nil
+	}
+	return cmdutil.UsageError(&outguard.Refusal{
+		Output: outguard.Output{Path: name, Source: "--follower-key"},
+		Reason: "holds a private key or other data, and not your follower's key",
+	})
 }
 
 func (a app) finishFollowerKey(ctx context.Context, f *followerKeyFlags) error {
