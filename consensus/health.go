@@ -27,7 +27,7 @@ func (r *Replica) SetStandby(standby bool) {
 // a quorum names the same one.
 func (r *Replica) SetOpposed(ids []uint64) { r.withCore(func(c *core.Core) { c.SetOpposed(ids) }) }
 
-// SetLimits gives this node's health.Stance.Limits.
+// SetLimits gives this node's health.LeaderObjections.Limits.
 func (r *Replica) SetLimits(limits []uint64) {
 	r.withCore(func(c *core.Core) { c.SetLimits(limits) })
 }

@@ -190,8 +190,8 @@ func (c *Core) Tick(now time.Duration) {
 	c.processReady()
 	step := c.tickHealth(now)
 	c.tickPace(step)
-	c.tickStandstill(step)
-	c.tickSupport(step)
+	c.tickCommitStall(step)
+	c.tickObjections(step)
 	c.tickLead()
 	c.Wake(now)
 }
@@ -394,7 +394,7 @@ func (c *Core) becomeLeader() {
 	c.leadTerm, c.electionIndex, c.lastAccepted = s.GetTerm(), c.log.lastIndex(), 0
 	c.resetLastHeard() // followers do not hear from each other
 	clear(c.lastOffered)
-	c.pace, c.health.standstill = leaderPace{term: c.leadTerm}, standstill{}
+	c.pace, c.health.commitStall = leaderPace{term: c.leadTerm}, commitStall{}
 	// The wait for an election says nothing about this leader.
 	c.health.commits, c.health.commitWait, c.health.lastCommitWait = health.Backlog{}, 0, 0
 	c.openSegment()

@@ -11,7 +11,7 @@ import (
 	"concordat/consensus/health"
 )
 
-// This file keeps a node that is sick, on standby or outranked from leading (DESIGN.md, Health).
+// This file keeps a node that is sick, on standby or deprioritised from leading (DESIGN.md, Health).
 
 // lastResortAfterElectionTimeouts is the number of election timeouts without a leader after which
 // any node stands for election. It may have the only log that can win, or all may be sick.
@@ -52,7 +52,7 @@ func (c *Core) tickLead() {
 		return
 	}
 	l.givingWayFor = 0
-	if own := c.health.own; !own.Standby && !own.Outranked || c.ticks < l.nextHandOver {
+	if own := c.health.own; !own.Standby && !own.Deprioritised || c.ticks < l.nextHandOver {
 		return
 	}
 	// A node on probation may have just given way to this one.
@@ -159,7 +159,7 @@ func (c *Core) outbidSuccessor(m *Message) {
 	}
 }
 
-// standInForShorterLog lets a node that is on standby or outranked stand at once if it has no
+// standInForShorterLog lets a node that is on standby or deprioritised stand at once if it has no
 // leader, and a node with a shorter log asks for its pre-vote. That node may be the only other one,
 // and then cannot win.
 func (c *Core) standInForShorterLog(m *Message) {
@@ -186,7 +186,7 @@ func (c *Core) endLead() {
 	if part == 0 && c.health.clock.TickAge() > c.cfg.StallTimeout/2 {
 		part = health.Processor
 	}
-	if part == 0 && c.health.standstill.isOverdue {
+	if part == 0 && c.health.commitStall.isOverdue {
 		part = health.Replication
 	}
 	if part != 0 {

@@ -7,7 +7,7 @@ import (
 )
 
 // This file measures the age of unfinished work at each tick, and judges this node and its peers by
-// it (DESIGN.md, Health). giveway.go and support.go act on the result.
+// it (DESIGN.md, Health). giveway.go and objections.go act on the result.
 
 const (
 	// An append above largeAppendBytes begins to age when a disk of minDiskBytesPerSecond would
@@ -25,8 +25,8 @@ type healthState struct {
 	own                health.Report
 	finding            health.Stall // of the leader, about this node
 	peers              map[uint64]*peerHealth
-	stance             health.Stance
-	standstill         standstill
+	objections         health.LeaderObjections
+	commitStall        commitStall
 
 	// The numbers of the last Append and SignJob that were requested, and that are done.
 	appendsRequested, appendsDone uint64
@@ -53,11 +53,11 @@ type peerHealth struct {
 	// These are from the peer's last notice.
 	maxHeartbeatInterval time.Duration
 	work                 health.Work
-	stance               health.Stance
+	objections           health.LeaderObjections
 	// What a quorum has against the peer, and for how long the others could have done without it.
-	verdict      health.Verdict
-	objection    objection
-	outrankedFor time.Duration
+	verdict          health.Verdict
+	objection        objection
+	deprioritisedFor time.Duration
 	// Fields of a leader: the committed entries that the peer lacks, and what follows from them.
 	lag     health.Backlog
 	finding health.Stall
@@ -101,7 +101,7 @@ func (c *Core) ObserveLink(peer uint64, age time.Duration) {
 // ObserveNotice records what a peer says of itself and of this node.
 func (c *Core) ObserveNotice(peer uint64, n health.Notice) {
 	if p := c.health.peers[peer]; p != nil {
-		p.report, p.work, p.stance = n.Own, n.Work, n.Stance
+		p.report, p.work, p.objections = n.Own, n.Work, n.Objections
 		p.inboundAge, p.maxHeartbeatInterval = n.LinkAge, n.MaxHeartbeatInterval
 		p.notices.Break()
 	}
@@ -116,7 +116,7 @@ func (c *Core) NoticeFor(peer uint64) health.Notice {
 	interval := time.Duration(c.cfg.HeartbeatTick) * health.MaxTickInterval(c.cfg.StallTimeout)
 	n := health.Notice{
 		Own: c.health.own, MaxHeartbeatInterval: interval, Work: c.ownWork(),
-		Stance: c.health.stance,
+		Objections: c.health.objections,
 	}
 	if p := c.health.peers[peer]; p != nil {
 		n.Finding, n.LinkAge = p.finding, p.outboundAge

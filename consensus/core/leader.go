@@ -95,12 +95,12 @@ func (c *Core) isFullyCommitted() bool {
 }
 
 // bestSuccessor returns the voter to which a transfer goes; 0 for none. If this node is about to
-// leave or outranked, one on standby will do: the service would otherwise wait for the last resort.
+// leave or deprioritised, one on standby will do: the service would otherwise wait for the last resort.
 func (c *Core) bestSuccessor() uint64 {
 	isLeaving := c.lead.willStop || c.isRetiring()
 	return c.longestLog(func(r health.Report) bool {
 		return r.MayLead() ||
-			!r.Stall.Disables() && (isLeaving || c.health.own.Outranked && !r.Outranked)
+			!r.Stall.Disables() && (isLeaving || c.health.own.Deprioritised && !r.Deprioritised)
 	})
 }
 
@@ -121,10 +121,10 @@ func (c *Core) longestLog(qualifies func(health.Report) bool) (best uint64) {
 	return best
 }
 
-// reluctance puts a successor after the others if it is on probation, on standby or outranked.
+// reluctance puts a successor after the others if it is on probation, on standby or deprioritised.
 func reluctance(r health.Report) int {
 	switch {
-	case r.Outranked:
+	case r.Deprioritised:
 		return 3
 	case r.Standby:
 		return 2

@@ -80,7 +80,7 @@ func TestProbationKeepsNoPrimaryThatCommitsNothing(t *testing.T) {
 }
 
 // The host ends each view just in time, and wins the next with a fast clock.
-func TestNewViewsEndNoStandstill(t *testing.T) {
+func TestNewViewsEndNoCommitStall(t *testing.T) {
 	n := nodesWithDefaultTimeouts(t, 1)
 	n.write(1, 1)
 	first, led := n.nodes[1].core, 0

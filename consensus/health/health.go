@@ -94,4 +94,4 @@ type Report struct {
 }
 
 // MayLead reports whether the node is able, willing and wanted to lead.
-func (r Report) MayLead() bool { return !r.Stall.Disables() && !r.Standby && !r.Outranked }
+func (r Report) MayLead() bool { return !r.Stall.Disables() && !r.Standby && !r.Deprioritised }

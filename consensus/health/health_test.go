@@ -103,7 +103,7 @@ func TestNoticeVector(t *testing.T) {
 	const released = "02581b0000070201000009000000a0010000" // by 0.5.0, after the flags
 	got, _ := ParseNotice(fixture.Must(hex.DecodeString("03" + released))(t))
 	fixture.DeepEqual(t, got, n)
-	n.Work, n.Stance = Work{300, 5, true}, Stance{6, []uint64{7}, []uint64{8, 9}}
+	n.Work, n.Objections = Work{300, 5, true}, LeaderObjections{6, []uint64{7}, []uint64{8, 9}}
 	fixture.Equal(t, hex.EncodeToString(n.Marshal()), "07"+released+"03ac0205060107020809")
 	got, ok := ParseNotice(append(n.Marshal(), "of a newer release"...))
 	fixture.DeepEqual(t, got, n)

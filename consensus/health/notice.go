@@ -19,8 +19,8 @@ type Notice struct {
 	// leads and has the processor. Each operator configures the timeouts of its own node.
 	MaxHeartbeatInterval time.Duration
 	// A node of release 0.5.0 tells neither of these.
-	Work   Work
-	Stance Stance
+	Work       Work
+	Objections LeaderObjections
 }
 
 // An encoded notice has a byte of flags, two stalls, the age of the link, and the interval of
@@ -53,8 +53,8 @@ func (n Notice) Marshal() []byte {
 		b = appendAge(append(b, byte(s.Part)), s.Age)
 	}
 	b = appendAge(appendAge(b, n.LinkAge), n.MaxHeartbeatInterval)
-	b = appendList(b, uint64(n.Work.WaitingBytes), n.Work.Progress, n.Stance.Failing)
-	return appendList(appendList(b, n.Stance.Opposed...), n.Stance.Limits...)
+	b = appendList(b, uint64(n.Work.WaitingBytes), n.Work.Progress, n.Objections.Failing)
+	return appendList(appendList(b, n.Objections.Opposed...), n.Objections.Limits...)
 }
 
 func appendAge(b []byte, age time.Duration) []byte {
@@ -74,9 +74,9 @@ func ParseNotice(b []byte) (n Notice, ok bool) {
 	n.MaxHeartbeatInterval = parseAge(b[noticeSize-ageSize:])
 	if numbers, rest := cutList(b[noticeSize:]); len(numbers) >= 3 {
 		n.Work = Work{uint32(numbers[0]), numbers[1], b[0]&flagLacksQuorum != 0}
-		n.Stance.Failing = numbers[2]
-		n.Stance.Opposed, rest = cutList(rest)
-		n.Stance.Limits, _ = cutList(rest)
+		n.Objections.Failing = numbers[2]
+		n.Objections.Opposed, rest = cutList(rest)
+		n.Objections.Limits, _ = cutList(rest)
 	}
 	return n, true
 }

@@ -128,7 +128,7 @@ func TestMutations(t *testing.T) {
 // healthMutations are bugs of the rule of health, and of giving way.
 var healthMutations = []mutant.Bug{
 	{"a disk is well while heartbeats pass", coreDir + "health.go", "h.appends.Observe(now, h.appendsRequested, h.appendsDone)", "h.appends.Observe(now, h.appendsDone, h.appendsDone)"},
-	{"a backup's word on itself is not heard", coreDir + "health.go", "p.report, p.work, p.stance = n.Own,", "p.report.Standby, p.work, p.stance = n.Own.Standby,"},
+	{"a backup's word on itself is not heard", coreDir + "health.go", "p.report, p.work, p.objections = n.Own,", "p.report.Standby, p.work, p.objections = n.Own.Standby,"},
 	{"a sick primary waits for its transfer", coreDir + "giveway.go", "c.leadTerm != 0 && now >= l.stepDownAt", "c.leadTerm != 0 && now < 0"},
 	{"a signer is well once its segment is dropped", coreDir + "giveway.go", "c.lead = leadState{}", "c.lead, c.health.signsDone, c.health.probation = leadState{}, c.health.signsRequested, health.Probation{}"},
 }
@@ -145,6 +145,6 @@ func TestMutationsOfHealth(t *testing.T) {
 // The oracle fails if only the primary judges its commits, as in release 0.5.0.
 func TestMutationsOfSupport(t *testing.T) {
 	mutant.Gate(t, []mutant.Bug{
-		{"backups stay while nothing commits", coreDir + "support.go", "c.isLeaderLate() || h.standstill.isOverdue", "c.isLeaderLate()"},
+		{"backups stay while nothing commits", coreDir + "objections.go", "c.isLeaderLate() || h.commitStall.isOverdue", "c.isLeaderLate()"},
 	}, "-test.run", "TestASickMinority")
 }

@@ -20,22 +20,22 @@ const (
 	maxNoticeSilence = 30 * time.Second
 )
 
-// standstill is the time since the work of a leader last advanced. It outlasts the leader's
+// commitStall is the time since the work of a leader last advanced. It outlasts the leader's
 // views, or its host could end each just in time.
-type standstill struct {
+type commitStall struct {
 	leader, commitIndex, progress uint64
 	age                           time.Duration
 	isOverdue                     bool
 }
 
-// tickStandstill allows more time than a sick leader needs to give way by itself.
-func (c *Core) tickStandstill(step time.Duration) {
-	s, work := &c.health.standstill, c.leaderWork()
+// tickCommitStall allows more time than a sick leader needs to give way by itself.
+func (c *Core) tickCommitStall(step time.Duration) {
+	s, work := &c.health.commitStall, c.leaderWork()
 	waiting := max(work.WaitingBytes, c.waitingBytes())
 	isIdle := waiting == 0 && (work.Progress > 0 || s.progress == 0) // and not between two views
 	if isIdle || c.pace.leader != s.leader || c.commitIndex != s.commitIndex ||
 		work.Progress > s.progress || c.electionsFail() {
-		*s = standstill{leader: c.pace.leader, commitIndex: c.commitIndex, progress: work.Progress}
+		*s = commitStall{leader: c.pace.leader, commitIndex: c.commitIndex, progress: work.Progress}
 		return
 	}
 	transfer := time.Duration(waiting) * time.Duration(len(c.health.peers)) *
@@ -109,6 +109,6 @@ func (c *Core) quorumIndex(voters []uint64) uint64 {
 
 // lacksQuorum reports whether this node knows a leader under which nothing can commit.
 func (c *Core) lacksQuorum() bool {
-	return c.leader != raft.None && (c.health.standstill.isOverdue || c.isLongSilent(c.leader) ||
+	return c.leader != raft.None && (c.health.commitStall.isOverdue || c.isLongSilent(c.leader) ||
 		c.leaderWork().LacksQuorum)
 }

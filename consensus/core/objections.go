@@ -23,33 +23,33 @@ const (
 )
 
 // SetOpposed names the voters that this node's operator keeps from leading.
-func (c *Core) SetOpposed(ids []uint64) { c.health.stance.Opposed = ids }
+func (c *Core) SetOpposed(ids []uint64) { c.health.objections.Opposed = ids }
 
-// SetLimits gives this node's health.Stance.Limits.
-func (c *Core) SetLimits(limits []uint64) { c.health.stance.Limits = limits }
+// SetLimits gives this node's health.LeaderObjections.Limits.
+func (c *Core) SetLimits(limits []uint64) { c.health.objections.Limits = limits }
 
-// stanceOf returns the last word of a voter. Only its limits stand while it is silent.
-func (c *Core) stanceOf(id uint64) health.Stance {
+// objectionsOf returns the last word of a voter. Only its limits stand while it is silent.
+func (c *Core) objectionsOf(id uint64) health.LeaderObjections {
 	switch p := c.health.peers[id]; {
 	case p == nil:
-		return c.health.stance
+		return c.health.objections
 	case p.isTalking(c.cfg.StallTimeout):
-		return p.stance
+		return p.objections
 	default:
-		return health.Stance{Limits: p.stance.Limits}
+		return health.LeaderObjections{Limits: p.objections.Limits}
 	}
 }
 
-// tickSupport counts the objections against each voter.
-func (c *Core) tickSupport(step time.Duration) {
+// tickObjections counts the objections against each voter.
+func (c *Core) tickObjections(step time.Duration) {
 	h := &c.health
-	if h.stance.Failing = 0; c.isLeaderLate() || h.standstill.isOverdue {
-		h.stance.Failing = c.pace.leader
+	if h.objections.Failing = 0; c.isLeaderLate() || h.commitStall.isOverdue {
+		h.objections.Failing = c.pace.leader
 	}
 	h.own.Verdict = c.findVerdict(c.cfg.ID)
 	own := objectionOf(h.own.Verdict)
-	wouldDo := func(r health.Report) bool { // a node on probation is better than a standstill
-		return isFitSuccessor(r) || h.standstill.isOverdue && !r.Stall.Disables()
+	wouldDo := func(r health.Report) bool { // a node on probation is better than no commits
+		return isFitSuccessor(r) || h.commitStall.isOverdue && !r.Stall.Disables()
 	}
 	least := isFailing // among the voters that would do as a successor
 	if wouldDo(h.own) {
@@ -58,19 +58,19 @@ func (c *Core) tickSupport(step time.Duration) {
 	for id, p := range h.peers {
 		p.verdict = c.findVerdict(id)
 		p.objection = objectionOf(p.verdict)
-		if id == h.stance.Failing &&
-			c.isQuorum(func(by uint64) bool { return c.stanceOf(by).Failing == id }) {
+		if id == h.objections.Failing &&
+			c.isQuorum(func(by uint64) bool { return c.objectionsOf(by).Failing == id }) {
 			p.objection = isFailing
 		}
 		if p.notices.HasBegun() && wouldDo(c.reportOn(id)) {
 			least = min(least, p.objection)
 		}
 	}
-	h.own.Outranked = own > least
+	h.own.Deprioritised = own > least
 	for id, p := range h.peers {
-		p.verdict.Outranked = p.objection > least
-		if p.outrankedFor += step; !p.verdict.Outranked || !c.canElectWithout(id) {
-			p.outrankedFor = 0
+		p.verdict.Deprioritised = p.objection > least
+		if p.deprioritisedFor += step; !p.verdict.Deprioritised || !c.canElectWithout(id) {
+			p.deprioritisedFor = 0
 		}
 	}
 	if c.hasWithdrawnFrom(c.leader) {
@@ -82,11 +82,11 @@ func isFitSuccessor(r health.Report) bool { return !r.Stall.Disables() && !r.Pro
 
 func (c *Core) findVerdict(id uint64) (v health.Verdict) {
 	v.Opposed = c.isQuorum(func(by uint64) bool {
-		return slices.Contains(c.stanceOf(by).Opposed, id)
+		return slices.Contains(c.objectionsOf(by).Opposed, id)
 	})
-	for i, limit := range c.stanceOf(id).Limits {
+	for i, limit := range c.objectionsOf(id).Limits {
 		if c.isQuorum(func(by uint64) bool {
-			theirs := c.stanceOf(by).Limits
+			theirs := c.objectionsOf(by).Limits
 			return i < len(theirs) && theirs[i] > limit
 		}) {
 			v.StrictLimits |= 1 << i
@@ -125,9 +125,9 @@ func (c *Core) canElectWithout(out uint64) bool {
 // left to that transfer, since only a leader knows whether a better node has the log.
 func (c *Core) hasWithdrawnFrom(id uint64) bool {
 	p := c.health.peers[id]
-	return p != nil && p.outrankedFor > 0 &&
+	return p != nil && p.deprioritisedFor > 0 &&
 		(p.objection == isFailing ||
-			p.objection == isOpposed && p.outrankedFor > c.cfg.StallTimeout)
+			p.objection == isOpposed && p.deprioritisedFor > c.cfg.StallTimeout)
 }
 
 // ignores reports whether a message is dropped, as a network could drop it.
@@ -153,7 +153,7 @@ func (c *Core) abandonLeader() {
 // be on its way, and a node of release 0.5.0 tells no objection.
 func (c *Core) admitCandidate(m *Message) {
 	isRequest := m.GetType() == raftpb.MsgPreVote || m.GetType() == raftpb.MsgVote
-	if !isRequest || c.leader == 0 || c.leader != c.health.stance.Failing ||
+	if !isRequest || c.leader == 0 || c.leader != c.health.objections.Failing ||
 		m.GetTerm() <= c.pace.term {
 		return
 	}

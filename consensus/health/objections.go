@@ -2,8 +2,9 @@ package health
 
 import "encoding/binary"
 
-// Stance has a node's objections against others as the primary.
-type Stance struct {
+// LeaderObjections lists a node's reasons to prefer another leader. They count only if a quorum
+// agrees, so that one host cannot depose a leader.
+type LeaderObjections struct {
 	// Failing is the raft id of its primary, if that is late or commits nothing.
 	Failing uint64
 	// Opposed has the raft ids of the nodes that its operator keeps from leading.
@@ -13,13 +14,13 @@ type Stance struct {
 	Limits []uint64
 }
 
-// Verdict is what the stances of a quorum say about one voter.
+// Verdict is what the objections of a quorum say about one voter.
 type Verdict struct {
 	Opposed bool
 	// StrictLimits has a bit for each index at which its limit is lower than theirs.
 	StrictLimits uint64
-	// Outranked means that another voter could lead, against which they have less.
-	Outranked bool
+	// Deprioritised means that another voter could lead, against which they have less.
+	Deprioritised bool
 }
 
 // Work is what a primary tells of the transactions that wait.
@@ -31,7 +32,7 @@ type Work struct {
 	LacksQuorum bool
 }
 
-// maxListLength bounds each list of a Stance.
+// maxListLength bounds each list in LeaderObjections.
 const maxListLength = 64
 
 // appendList writes a byte with the length, and each number as a varint.
