@@ -269,7 +269,7 @@ func (c *Core) routeMessage(m *Message, job *Append) {
 			c.sendAppend(m)
 			return
 		case raftpb.MsgPreVote:
-			if !c.mayStand() {
+			if c.lead.isHeldBack = !c.mayStand(); c.lead.isHeldBack {
 				return
 			}
 		case raftpb.MsgSnap:

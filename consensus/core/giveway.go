@@ -2,6 +2,8 @@ package core
 
 import (
 	"cmp"
+	"math"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -11,20 +13,25 @@ import (
 	"concordat/consensus/health"
 )
 
-// This file keeps a node that is sick, on standby or deprioritised from leading (DESIGN.md, Health).
+// This file applies the order of health.Rank: when a node stands for election, when a leader hands
+// over, and to whom (DESIGN.md, Health).
 
 // lastResortAfterElectionTimeouts is the number of election timeouts without a leader after which
-// any node stands for election. It may have the only log that can win, or all may be sick.
+// a stalled node stands too. It may have the only log that can win, or all may be sick.
 const lastResortAfterElectionTimeouts = 4
 
 // leadState is the state of the rules in this file.
 type leadState struct {
 	leaderlessTicks int
-	willStop        bool // AnnounceStop was called in this lead
-	// nextHandOver is the tick before which a leader on standby does not try again.
+	// isHeldBack is set while raft is a candidate whose requests for pre-votes were dropped.
+	isHeldBack bool
+	willStop   bool // AnnounceStop was called in this lead
+	// received is the transfer that made this node the leader, while both ranks stay as they were.
+	received rankedPair
+	// nextHandOver is the tick before which a leader does not try another transfer.
 	nextHandOver uint64
-	// givingWayFor is the stalled part of a leader that gives way; 0 while it does not. The leader
-	// steps down at stepDownAt, by the health clock.
+	// givingWayFor is the stalled part of a leader that gives way, Replication for an isolated one,
+	// and 0 while it does not. The leader steps down at stepDownAt, by the health clock.
 	givingWayFor health.Part
 	stepDownAt   time.Duration
 }
@@ -32,58 +39,121 @@ type leadState struct {
 // SetStandby says whether the operator keeps this node from leading.
 func (c *Core) SetStandby(standby bool) { c.health.own.Standby, c.lead.nextHandOver = standby, 0 }
 
-// mayStand reports whether this node may ask for votes.
-func (c *Core) mayStand() bool {
-	return c.health.own.MayLead() ||
-		c.lead.leaderlessTicks > lastResortAfterElectionTimeouts*c.cfg.ElectionTick
+// rankedPair has another voter's rank, and this node's, as this node sees them.
+type rankedPair struct {
+	other       uint64
+	theirs, own health.Rank
 }
 
-// tickLead lets a leader that should not lead hand over.
+func (c *Core) pairWith(id uint64) rankedPair {
+	return rankedPair{id, c.reportOn(id).Rank(), c.health.own.Rank()}
+}
+
+// mayStand reports whether this node may ask for votes. It first leaves the voters of a better rank
+// a whole run of raft's election timer, and waits a little longer for each of them.
+func (c *Core) mayStand() bool {
+	own, waited := c.health.own.Rank(), c.lead.leaderlessTicks
+	if c.health.own.Stall.Disables() {
+		return waited > lastResortAfterElectionTimeouts*c.cfg.ElectionTick
+	}
+	better := 0
+	for id := range c.health.peers {
+		if c.hears(id) && id != c.health.objections.Failing && c.reportOn(id).Rank() < own {
+			better++
+		}
+	}
+	const sharesOfATimeout = 8 // more than a group has other voters
+	return better == 0 || waited > c.cfg.ElectionTick+better*c.cfg.ElectionTick/sharesOfATimeout
+}
+
+// tickLead lets a node stand whose turn has come, and a leader hand over to a better node.
 func (c *Core) tickLead() {
 	l := &c.lead
 	if l.leaderlessTicks++; c.leader != raft.None {
 		l.leaderlessTicks = 0
 	}
 	if c.leadTerm == 0 {
+		l.isHeldBack = l.isHeldBack && c.rawNode.BasicStatus().RaftState == raft.StatePreCandidate
+		if l.isHeldBack && c.mayStand() {
+			c.Campaign()
+		}
 		return
 	}
-	if successor := c.reliefSuccessor(); successor != 0 {
+	if l.received != c.pairWith(l.received.other) {
+		l.received = rankedPair{}
+	}
+	successor := c.bestVoter(c.isDueToReplace)
+	cannotLead := c.health.own.Rank() == health.LastRank
+	if successor != 0 && cannotLead && c.wouldGivingWayHelp() {
 		c.giveWay(successor)
 		return
 	}
 	l.givingWayFor = 0
-	if own := c.health.own; !own.Standby && !own.Deprioritised || c.ticks < l.nextHandOver {
-		return
-	}
-	// A node on probation may have just given way to this one.
-	if successor := c.bestSuccessor(); successor != 0 && !c.reportOn(successor).Probation {
+	if successor != 0 && !cannotLead && c.ticks >= l.nextHandOver {
 		// A transfer that fails stops writes for an election timeout.
 		l.nextHandOver = c.ticks + lastResortAfterElectionTimeouts*uint64(c.cfg.ElectionTick)
-		c.Transfer(0)
+		c.Transfer(successor)
 	}
 }
 
-// reliefSuccessor returns the node to which this leader gives way. It returns 0 if the leader is
-// well, or if the service would be no better off under another node.
-func (c *Core) reliefSuccessor() uint64 {
+// isDueToReplace reports whether this leader hands over to a voter by itself. The others would
+// withdraw from one that has more against it than a third voter. And a node of an earlier release
+// that has just handed over may rank the two of them the other way round.
+func (c *Core) isDueToReplace(id uint64, r health.Report) bool {
 	h := &c.health
-	stall := h.own.Stall
-	if !stall.Disables() {
-		return 0
+	return r.ShouldReplace(h.own) && id != c.lead.received.other &&
+		(r.Objection <= h.leastObjection || h.own.Rank() == health.LastRank)
+}
+
+// wouldGivingWayHelp reports whether the service would be better off without this leader, which is
+// stalled or isolated.
+func (c *Core) wouldGivingWayHelp() bool {
+	h := &c.health
+	if !h.own.Stall.Disables() { // notices can be late although entries commit
+		return h.clock.Now-h.lastCommitAt > c.cfg.StallTimeout/2
 	}
+	part := h.own.Stall.Part
 	// Disks that are equally slow stall one after the other. So the others must have shown that
 	// theirs are faster.
-	if stall.Part == health.Disk && c.log.stableTo < c.log.lastIndex() &&
+	if part == health.Disk && c.log.stableTo < c.log.lastIndex() &&
 		h.unstableAge < c.cfg.StallTimeout/2 {
-		return 0
+		return false
 	}
 	// This node votes and acknowledges as a backup, unless that needs its stalled disk.
-	if !c.isQuorum(func(id uint64) bool {
-		return c.isWorking(id) || id == c.cfg.ID && stall.Part != health.Disk
-	}) {
-		return 0
-	}
-	return c.longestLog(isFitSuccessor)
+	return c.isQuorum(func(id uint64) bool {
+		return c.isWorking(id) || id == c.cfg.ID && part != health.Disk
+	})
+}
+
+// bestSuccessor returns the voter to which a requested transfer goes; 0 for none. A leader that
+// stays hands over to no worse node, and does not move from standby to standby. For one that is
+// about to leave, any working node will do.
+func (c *Core) bestSuccessor() uint64 {
+	isLeaving, own := c.lead.willStop || c.isRetiring(), c.health.own.Rank()
+	return c.bestVoter(func(_ uint64, r health.Report) bool {
+		return isLeaving && !r.Stall.Disables() || r.Rank() < own ||
+			r.Rank() == own && own != health.LastRank && !r.Standby
+	})
+}
+
+// bestVoter returns the first of the live voters that qualify: by rank, then one that is not on
+// probation, then the longest log. It returns 0 if none qualifies.
+func (c *Core) bestVoter(qualifies func(uint64, health.Report) bool) (best uint64) {
+	var bestKey []uint64
+	c.eachPeer(func(p PeerStatus, match uint64) {
+		r := c.reportOn(p.ID)
+		if !c.isAlive(p.ID) || !slices.Contains(c.voters, p.ID) || !qualifies(p.ID, r) || match == 0 {
+			return
+		}
+		key := []uint64{uint64(r.Rank()), 0, math.MaxUint64 - match, p.ID}
+		if r.Probation {
+			key[1] = 1
+		}
+		if best == 0 || slices.Compare(key, bestKey) < 0 {
+			best, bestKey = p.ID, key
+		}
+	})
+	return best
 }
 
 // giveWay tries a transfer, which loses no transaction, and steps down if that does not succeed
@@ -92,7 +162,10 @@ func (c *Core) reliefSuccessor() uint64 {
 func (c *Core) giveWay(successor uint64) {
 	l, now := &c.lead, c.health.clock.Now
 	if l.givingWayFor == 0 {
-		l.givingWayFor, l.stepDownAt = c.health.own.Stall.Part, now
+		l.givingWayFor, l.stepDownAt = health.Replication, now
+		if stall := c.health.own.Stall; stall.Disables() {
+			l.givingWayFor = stall.Part
+		}
 		switch l.givingWayFor {
 		case health.Processor, health.Signing, health.Link:
 		default:
@@ -159,9 +232,9 @@ func (c *Core) outbidSuccessor(m *Message) {
 	}
 }
 
-// standInForShorterLog lets a node that is on standby or deprioritised stand at once if it has no
-// leader, and a node with a shorter log asks for its pre-vote. That node may be the only other one,
-// and then cannot win.
+// standInForShorterLog lets a node that waits for better ones stand at once if it has no leader, and
+// a node with a shorter log asks for its pre-vote. That node may be the only other one, and then
+// cannot win.
 func (c *Core) standInForShorterLog(m *Message) {
 	if m.GetType() != raftpb.MsgPreVote || c.health.own.Stall.Disables() ||
 		c.leader != raft.None || c.mayStand() {

@@ -27,6 +27,8 @@ type healthState struct {
 	peers              map[uint64]*peerHealth
 	objections         health.LeaderObjections
 	commitStall        commitStall
+	// leastObjection is that of the best voter that would do as a successor.
+	leastObjection health.Objection
 
 	// The numbers of the last Append and SignJob that were requested, and that are done.
 	appendsRequested, appendsDone uint64
@@ -56,7 +58,7 @@ type peerHealth struct {
 	objections           health.LeaderObjections
 	// What a quorum has against the peer, and for how long the others could have done without it.
 	verdict          health.Verdict
-	objection        objection
+	objection        health.Objection
 	deprioritisedFor time.Duration
 	// Fields of a leader: the committed entries that the peer lacks, and what follows from them.
 	lag     health.Backlog
@@ -150,7 +152,8 @@ func (c *Core) reportOn(id uint64) health.Report {
 	}
 	r := p.report
 	r.Stall, r.Verdict = r.Stall.Or(p.finding), p.verdict
-	r.Probation = r.Probation || !p.isTalking(c.cfg.StallTimeout)
+	r.Objection = max(r.Objection, p.objection)
+	r.Probation = r.Probation || !c.hears(id)
 	return r
 }
 
@@ -201,6 +204,7 @@ func (c *Core) tickHealth(now time.Duration) time.Duration {
 	// Nodes that suffer from one cause stall one after the other.
 	isAboutToStall := health.Judge(ages, timeout/2).Disables()
 	h.own.Probation = h.probation.Observe(h.clock.Now, h.own.Stall, timeout) || isAboutToStall
+	h.own.Isolated = !c.hearsQuorum(0)
 	c.judgePeers(ages[health.Link] > timeout)
 	c.measureCommits()
 	return step

@@ -387,8 +387,8 @@ func TestANodeOnStandbyHandsOverAndStandsLast(t *testing.T) {
 	fixture.Equal(t, n.leader(), 3, "the primary")
 
 	n.partitionNode(3)
-	n.pass(lastResortAfterElectionTimeouts * ElectionTick)
-	fixture.Equal(t, n.leader(), 0, "the primary while others could still win")
+	n.pass(2 * ElectionTick)
+	fixture.Equal(t, n.leader(), 0, "the primary while a better node is heard, and could still win")
 	n.pass(6 * ElectionTick)
 	if l := n.leader(); l != 1 && l != 2 {
 		t.Fatalf("node %d leads", l)
@@ -497,4 +497,23 @@ func TestCommitsDoNotWaitForReadsOfTheFiles(t *testing.T) {
 	n.nodes[1].held["read"] = false
 	n.heal(2)
 	n.agree(t)
+}
+
+// Node 2 stands in for release 0.6.0: it admits no objection, and hands back whatever it gets.
+func TestNoLeaderHandsBackToTheNodeThatHandedOver(t *testing.T) {
+	n := othersOnStandby(t)
+	n.setLimits([]uint64{1}, []uint64{2}, []uint64{2})
+	n.stallFlush(3)
+	n.pass(stallTicks + 2)
+	for range 4 * stallTicks {
+		if n.leader() == 2 {
+			n.nodes[2].core.Transfer(1)
+		}
+		n.pass(1)
+	}
+	fixture.Equal(t, n.leader(), 1, "the primary")
+	fixture.Equal(t, n.nodes[1].core.Role().View, firstView+2, "the view")
+	n.nodes[2].core.SetStandby(false)
+	n.pass(3)
+	fixture.Equal(t, n.leader(), 2, "the primary once a rank has changed")
 }

@@ -30,6 +30,9 @@ func (c *Core) Step(m *Message) error {
 	if m.GetType() == raftpb.MsgTimeoutNow && c.health.own.Stall.Disables() {
 		return nil // the leader has not heard of the stall yet
 	}
+	if m.GetType() == raftpb.MsgTimeoutNow {
+		c.lead.received = c.pairWith(m.GetFrom())
+	}
 	if c.ignores(m) {
 		c.observePace(m) // a leader that is back at its pace may win its followers back
 		return nil

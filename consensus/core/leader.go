@@ -1,13 +1,11 @@
 package core
 
 import (
-	"cmp"
 	"encoding/binary"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
 
-	"concordat/consensus/health"
 	"concordat/ledger"
 )
 
@@ -92,46 +90,6 @@ func (c *Core) advanceTransfer() {
 // isFullyCommitted reports whether everything that this leader sequenced is committed.
 func (c *Core) isFullyCommitted() bool {
 	return c.AllCommitted() && c.commitIndex == c.log.lastIndex()
-}
-
-// bestSuccessor returns the voter to which a transfer goes; 0 for none. If this node is about to
-// leave or deprioritised, one on standby will do: the service would otherwise wait for the last resort.
-func (c *Core) bestSuccessor() uint64 {
-	isLeaving := c.lead.willStop || c.isRetiring()
-	return c.longestLog(func(r health.Report) bool {
-		return r.MayLead() ||
-			!r.Stall.Disables() && (isLeaving || c.health.own.Deprioritised && !r.Deprioritised)
-	})
-}
-
-// longestLog returns the voter with the longest log among the live ones whose report qualifies and
-// has the lowest reluctance.
-func (c *Core) longestLog(qualifies func(health.Report) bool) (best uint64) {
-	var most uint64
-	c.eachPeer(func(p PeerStatus, match uint64) {
-		r := c.reportOn(p.ID)
-		if !c.isAlive(p.ID) || !containsID(c.voters, p.ID) || !qualifies(r) || match == 0 {
-			return
-		}
-		if best == 0 || cmp.Or(cmp.Compare(reluctance(r), reluctance(c.reportOn(best))),
-			cmp.Compare(most, match), cmp.Compare(p.ID, best)) < 0 {
-			best, most = p.ID, match
-		}
-	})
-	return best
-}
-
-// reluctance puts a successor after the others if it is on probation, on standby or deprioritised.
-func reluctance(r health.Report) int {
-	switch {
-	case r.Deprioritised:
-		return 3
-	case r.Standby:
-		return 2
-	case r.Probation:
-		return 1
-	}
-	return 0
 }
 
 func containsID(list []uint64, id uint64) bool {

@@ -15,6 +15,17 @@ var mutations = []mutant.Bug{
 	{"tell an origin that only an election commits", statusFile, " || c.commitIndex == c.unconfirmedOrigin", ""},
 }
 
+const giveWayFile = "consensus/core/giveway.go"
+
+// The first two put back what release 0.6.0 did.
+func TestMutationsOfTheOrder(t *testing.T) {
+	mutant.Gate(t, []mutant.Bug{
+		{"a node on standby waits for the last resort", giveWayFile, "if c.health.own.Stall.Disables() {\n\t\treturn waited", "if c.health.own.Stall.Disables() || c.health.own.Standby {\n\t\treturn waited"},
+		{"a leader on standby hands over to any node that is not", giveWayFile, "return r.ShouldReplace(h.own) && id != c.lead.received.other &&", "return h.own.Standby && !r.Standby && !r.Probation || r.ShouldReplace(h.own) &&"},
+		{"followers need a quorum against a leader that admits its stall", "consensus/core/objections.go", "p.report.Rank() == health.LastRank ||", "false ||"},
+	}, "-test.run", "TestLeadershipComesToRest")
+}
+
 func TestMutations(t *testing.T) {
 	mutant.Gate(t, mutations, "-test.run",
 		"TestElectionCommitIsPublishedAfterFirstSignature|TestAJoinedNodeWaitsUntilItsOriginIsConfirmed")

@@ -12,16 +12,6 @@ import (
 // This file lets a quorum of the voters keep a node from leading, whatever that node says of itself
 // (DESIGN.md, Health). Each node tells the others its objections, and counts theirs.
 
-// objection is the gravest one that a quorum has against a voter.
-type objection int
-
-const (
-	noObjection objection = iota
-	hasStrictLimit
-	isOpposed
-	isFailing
-)
-
 // SetOpposed names the voters that this node's operator keeps from leading.
 func (c *Core) SetOpposed(ids []uint64) { c.health.objections.Opposed = ids }
 
@@ -47,29 +37,30 @@ func (c *Core) tickObjections(step time.Duration) {
 		h.objections.Failing = c.pace.leader
 	}
 	h.own.Verdict = c.findVerdict(c.cfg.ID)
-	own := objectionOf(h.own.Verdict)
+	h.own.Objection = h.own.Verdict.Objection()
 	wouldDo := func(r health.Report) bool { // a node on probation is better than no commits
-		return isFitSuccessor(r) || h.commitStall.isOverdue && !r.Stall.Disables()
+		return r.Rank() != health.LastRank && (!r.Probation || h.commitStall.isOverdue)
 	}
-	least := isFailing // among the voters that would do as a successor
-	if wouldDo(h.own) {
-		least = own
+	if h.leastObjection = health.Failing; wouldDo(h.own) {
+		h.leastObjection = h.own.Objection
 	}
 	for id, p := range h.peers {
 		p.verdict = c.findVerdict(id)
-		p.objection = objectionOf(p.verdict)
-		if id == h.objections.Failing &&
-			c.isQuorum(func(by uint64) bool { return c.objectionsOf(by).Failing == id }) {
-			p.objection = isFailing
+		p.objection = p.verdict.Objection()
+		// A leader that ranks itself last needs no further witness.
+		if id == h.objections.Failing && (p.report.Rank() == health.LastRank ||
+			c.isQuorum(func(by uint64) bool { return c.objectionsOf(by).Failing == id })) {
+			p.objection = health.Failing
 		}
-		if p.notices.HasBegun() && wouldDo(c.reportOn(id)) {
-			least = min(least, p.objection)
+		if r := c.reportOn(id); p.notices.HasBegun() && wouldDo(r) {
+			h.leastObjection = min(h.leastObjection, r.Objection)
 		}
 	}
-	h.own.Deprioritised = own > least
 	for id, p := range h.peers {
-		p.verdict.Deprioritised = p.objection > least
-		if p.deprioritisedFor += step; !p.verdict.Deprioritised || !c.canElectWithout(id) {
+		// Opposed nodes may elect each other: a better one may first need their entries.
+		isEqual := p.objection <= h.own.Objection && id != c.pace.leader
+		p.deprioritisedFor += step
+		if p.objection <= h.leastObjection || isEqual || !c.canElectWithout(id) {
 			p.deprioritisedFor = 0
 		}
 	}
@@ -77,8 +68,6 @@ func (c *Core) tickObjections(step time.Duration) {
 		c.abandonLeader()
 	}
 }
-
-func isFitSuccessor(r health.Report) bool { return !r.Stall.Disables() && !r.Probation }
 
 func (c *Core) findVerdict(id uint64) (v health.Verdict) {
 	v.Opposed = c.isQuorum(func(by uint64) bool {
@@ -95,29 +84,28 @@ func (c *Core) findVerdict(id uint64) (v health.Verdict) {
 	return v
 }
 
-func objectionOf(v health.Verdict) objection {
-	switch {
-	case v.Opposed:
-		return isOpposed
-	case v.StrictLimits != 0:
-		return hasStrictLimit
-	}
-	return noObjection
-}
-
 func (c *Core) electionsFail() bool {
 	return c.lead.leaderlessTicks > 2*lastResortAfterElectionTimeouts*c.cfg.ElectionTick
 }
 
-// canElectWithout reports whether the other voters could elect a leader, and have not failed to. A
-// vote waits for the disk.
-func (c *Core) canElectWithout(out uint64) bool {
-	return !c.electionsFail() &&
-		c.isQuorum(func(id uint64) bool {
-			p := c.health.peers[id]
-			return id != out && (p == nil || p.isTalking(c.cfg.StallTimeout)) &&
-				c.reportOn(id).Stall.Part != health.Disk
-		})
+// canElectWithout reports whether the other voters could elect a leader, and have not failed to.
+func (c *Core) canElectWithout(out uint64) bool { return !c.electionsFail() && c.hearsQuorum(out) }
+
+// hearsQuorum reports whether this node hears enough voters to win an election, without one of them
+// or with all for 0. A vote waits for the disk.
+func (c *Core) hearsQuorum(without uint64) bool {
+	return c.isQuorum(func(id uint64) bool {
+		return id != without && c.hears(id) && c.reportOn(id).Stall.Part != health.Disk
+	})
+}
+
+// hears reports whether a voter's notices come, or raft's messages from one that has sent none.
+func (c *Core) hears(id uint64) bool {
+	if p := c.health.peers[id]; p != nil && p.notices.HasBegun() {
+		return p.isTalking(c.cfg.StallTimeout)
+	}
+	at, ok := c.lastHeard[id]
+	return id == c.cfg.ID || ok && c.ticks-at <= uint64(c.cfg.ElectionTick)
 }
 
 // hasWithdrawnFrom reports whether a voter counts as switched off where it leads or stands. An
@@ -126,8 +114,8 @@ func (c *Core) canElectWithout(out uint64) bool {
 func (c *Core) hasWithdrawnFrom(id uint64) bool {
 	p := c.health.peers[id]
 	return p != nil && p.deprioritisedFor > 0 &&
-		(p.objection == isFailing ||
-			p.objection == isOpposed && p.deprioritisedFor > c.cfg.StallTimeout)
+		(p.objection == health.Failing ||
+			p.objection == health.Opposed && p.deprioritisedFor > c.cfg.StallTimeout)
 }
 
 // ignores reports whether a message is dropped, as a network could drop it.
@@ -157,7 +145,8 @@ func (c *Core) admitCandidate(m *Message) {
 		m.GetTerm() <= c.pace.term {
 		return
 	}
-	if c.hasLongerLog(m) && c.mayStand() && !c.health.own.Probation && c.canElectWithout(c.leader) {
+	if own := c.health.own; c.hasLongerLog(m) && !own.Stall.Disables() && !own.Probation &&
+		c.canElectWithout(c.leader) {
 		_ = c.rawNode.Campaign() // as in Campaign
 	} else {
 		_ = c.rawNode.ForgetLeader()

@@ -61,7 +61,7 @@ func TestANodeWithAStrictLimitLeadsOnlyIfItMust(t *testing.T) {
 	n.pass(2 * stallTicks)
 	fixture.Equal(t, n.leader(), 2, "the primary")
 	peers := n.nodes[2].core.Health().Peers
-	fixture.Equal(t, peers[1].Verdict, health.Verdict{StrictLimits: 0b10, Deprioritised: true})
+	fixture.Equal(t, peers[1].Verdict, health.Verdict{StrictLimits: 0b10})
 	fixture.Equal(t, peers[3].Verdict, health.Verdict{})
 
 	n.cut[[2]uint64{2, 3}] = true // only node 1 has the log that can win

@@ -87,11 +87,13 @@ type Report struct {
 	// Standby means that the node's operator keeps it from leading.
 	Standby bool
 	// Probation means that the node has stalled lately, is half way to a stall, or has not told of
-	// itself lately. A sick primary does not give way to it.
+	// itself lately. No leader hands over to it unless it must.
 	Probation bool
+	// Isolated means that the node hears too few voters that can store, to win or to commit.
+	Isolated bool
+	// Objection is the graver of what the node has counted against itself, and what the reader has
+	// counted. So no voter takes another one for better than that one takes itself.
+	Objection Objection
 	// Verdict is not sent: each node counts the objections itself.
 	Verdict
 }
-
-// MayLead reports whether the node is able, willing and wanted to lead.
-func (r Report) MayLead() bool { return !r.Stall.Disables() && !r.Standby && !r.Deprioritised }

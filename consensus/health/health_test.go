@@ -16,7 +16,7 @@ func TestJudgeNamesTheCause(t *testing.T) {
 	fixture.Equal(t, Judge(Ages{Disk: timeout + 1, Applying: time.Hour}, timeout),
 		Stall{Disk, timeout + 1})
 	log, lag := Judge(Ages{Log: time.Hour}, timeout), Stall{Replication, time.Minute}
-	if log.IsZero() || log.Disables() || !(Report{Stall: log}).MayLead() {
+	if log.IsZero() || log.Disables() || (Report{Stall: log}).Rank() != 0 {
 		t.Errorf("an unread log is judged as %+v", log)
 	}
 	fixture.Equal(t, log.Or(lag), lag, "a log hides no other stall")
@@ -124,4 +124,20 @@ func FuzzParseNotice(f *testing.F) {
 			t.Errorf("%+v is named %q", s, s.Part)
 		}
 	})
+}
+
+func TestRanksRiseWithEachReasonNotToLead(t *testing.T) {
+	order := []Report{
+		{}, {Standby: true}, {Objection: StrictLimit}, {Objection: StrictLimit, Standby: true},
+		{Objection: Opposed}, {Objection: Failing, Standby: true}, {Isolated: true},
+	}
+	for i, r := range order {
+		sent, _ := ParseNotice(Notice{Own: r}.Marshal())
+		fixture.Equal(t, sent.Own, r)
+		for k, leader := range order {
+			fixture.Equal(t, r.ShouldReplace(leader), i < k, r, leader)
+		}
+		r.Probation = true
+		fixture.Equal(t, r.ShouldReplace(Report{Stall: Stall{Part: Disk}}), false, r)
+	}
 }

@@ -35,16 +35,24 @@ const (
 	flagStandby     = 1
 	flagProbation   = 2
 	flagLacksQuorum = 4
+	// Releases up to 0.6.0 send zeros for this flag, and for the two bits of the Objection.
+	flagIsolated   = 8
+	objectionShift = 4
+	objectionMask  = 3
 )
 
 // Marshal encodes a notice.
 func (n Notice) Marshal() []byte {
 	b := make([]byte, 1, noticeSize)
+	b[0] = byte(n.Own.Objection) << objectionShift
 	if n.Own.Standby {
 		b[0] |= flagStandby
 	}
 	if n.Own.Probation {
 		b[0] |= flagProbation
+	}
+	if n.Own.Isolated {
+		b[0] |= flagIsolated
 	}
 	if n.Work.LacksQuorum {
 		b[0] |= flagLacksQuorum
@@ -68,7 +76,8 @@ func ParseNotice(b []byte) (n Notice, ok bool) {
 	}
 	n.Own = Report{
 		Stall: parseStall(b[1:]), Standby: b[0]&flagStandby != 0,
-		Probation: b[0]&flagProbation != 0,
+		Probation: b[0]&flagProbation != 0, Isolated: b[0]&flagIsolated != 0,
+		Objection: Objection(b[0] >> objectionShift & objectionMask),
 	}
 	n.Finding, n.LinkAge = parseStall(b[1+stallSize:]), parseAge(b[1+2*stallSize:])
 	n.MaxHeartbeatInterval = parseAge(b[noticeSize-ageSize:])

@@ -19,8 +19,17 @@ type Verdict struct {
 	Opposed bool
 	// StrictLimits has a bit for each index at which its limit is lower than theirs.
 	StrictLimits uint64
-	// Deprioritised means that another voter could lead, against which they have less.
-	Deprioritised bool
+}
+
+// Objection returns the gravest part of a verdict.
+func (v Verdict) Objection() Objection {
+	switch {
+	case v.Opposed:
+		return Opposed
+	case v.StrictLimits != 0:
+		return StrictLimit
+	}
+	return NoObjection
 }
 
 // Work is what a primary tells of the transactions that wait.
