@@ -65,6 +65,9 @@ func (r *statusReporter) updateStatus(ctx context.Context) {
 	}
 	observed := r.observeTables(&p, s)
 	observed.Verified, observed.Committed = s.verified, max(s.verified+s.Lag, s.remembered)
+	observed.IsStarting = !slices.ContainsFunc(p.Sources,
+		func(source SourceProgress) bool { return !source.Commit.IsZero() || source.Fault != nil })
+	observed.HasEnded = r.follower.view.Load().ended && p.Lag == 0
 	observed.Found = slices.Concat(observed.Found, *r.rootAlerts.Load(), c.alerts,
 		approved.alerts, progressAlerts(&p, hasApprovalRule(r.follower.view.Load().history)),
 		r.memory.discrepancyAlerts(s.Discrepancies))

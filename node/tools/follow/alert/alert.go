@@ -77,6 +77,9 @@ type Now struct {
 type Observation struct {
 	// Verified is the end of its copy. Committed is the highest seqno that it has heard of.
 	Verified, Committed ledger.Seqno
+	// IsStarting means that no source has answered or failed yet, so Committed says nothing.
+	// HasEnded means that the follower has read its sources to their ends, and stops.
+	IsStarting, HasEnded bool
 	// HasPrimary is true if a node of the open service responds and knows a primary.
 	HasPrimary   bool
 	Nodes        Nodes
@@ -134,7 +137,10 @@ type Board struct {
 // it.
 func (b *Board) Update(s *Observation, now Now) (raised, ended []Alert) {
 	elapsed, events := b.advanceClock(now)
+	wasLagging := b.lag > b.AlertTimeout
 	caughtUp := b.trackProgress(s, elapsed)
+	isCurrent := !s.IsStarting &&
+		(s.HasEnded || s.Verified >= s.Committed || caughtUp && !wasLagging)
 	// A copy that is fetched or audited again shows the nodes of the past.
 	if caughtUp || b.Known != nil && s.Verified >= b.KnownAt {
 		if b.Known != nil {
@@ -145,7 +151,8 @@ func (b *Board) Update(s *Observation, now Now) (raised, ended []Alert) {
 		}
 	}
 	events = slices.DeleteFunc(events, s.isAgreed)
-	next := slices.Concat(s.Found, b.conditionAlerts(s, now.Wall), events)
+	next := slices.Concat(s.Found, b.conditionAlerts(s),
+		b.stateAlerts(s, now.Wall, isCurrent), events)
 	for i, a := range next {
 		if a.Kind != Vote { // that one quotes the proposer
 			next[i].Text = s.Owners.Label(a.Text)
@@ -211,7 +218,7 @@ func (b *Board) trackProgress(s *Observation, elapsed time.Duration) (caughtUp b
 }
 
 // conditionAlerts returns the alerts whose causes are in the observation.
-func (b *Board) conditionAlerts(s *Observation, wall time.Time) (list []Alert) {
+func (b *Board) conditionAlerts(s *Observation) (list []Alert) {
 	if b.withoutPrimary > b.AlertTimeout {
 		list = append(list, New(Still, "",
 			"the service stands still: no node is open and knows a primary; ask its operators"))
@@ -220,13 +227,21 @@ func (b *Board) conditionAlerts(s *Observation, wall time.Time) (list []Alert) {
 		list = append(list, New(Lag, "",
 			"the follower lags: it has verified up to %d, and %d is committed", s.Verified, s.Committed))
 	}
+	return list
+}
+
+// stateAlerts returns the alerts about the tables of the follower's copy. A copy that is not
+// current shows the past, so it raises none, and only keeps those that are raised.
+func (b *Board) stateAlerts(s *Observation, wall time.Time, isCurrent bool) (list []Alert) {
 	for _, w := range certs.Warnings(s.Certificates, wall) {
 		list = append(list, New(Certificate, string(w.Kind)+" "+w.Name, "%s", w.Message))
 	}
 	for id, title := range s.PendingVotes {
 		list = append(list, New(Vote, id, "proposal %.8s waits for your vote: %s", id, title))
 	}
-	return list
+	return slices.DeleteFunc(list, func(a Alert) bool {
+		return !isCurrent && !slices.ContainsFunc(b.Alerts, a.hasSameKey)
+	})
 }
 
 // changeAlerts returns alerts about what is new or weaker in the next nodes.

@@ -196,3 +196,20 @@ func TestAnEventEndsForAFollowerThatCronStarts(t *testing.T) {
 	w.CountDowntime(time.Hour)
 	w.after(time.Second, "-code_changed")
 }
+
+func TestACopyThatCatchesUpRaisesNothingOfThePast(t *testing.T) {
+	w := newWatch(t)
+	w.PendingVotes, w.IsStarting = map[string]string{"decided": "long ago"}, true
+	w.after(time.Second, "")
+	w.IsStarting, w.Committed = false, 1000
+	w.after(time.Second, "")
+	w.Verified = 500
+	w.after(time.Minute, "+lag")
+	w.Verified, w.Committed = 1000, 2000 // it is where the service was a minute ago
+	w.after(time.Second, "-lag")
+	w.PendingVotes = map[string]string{"open": "now"}
+	w.Verified, w.Committed = 2000, 2010 // a busy service is always a little ahead
+	w.after(time.Second, "+vote")
+	w.Committed = 9000
+	w.after(time.Second, "")
+}
