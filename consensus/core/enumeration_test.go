@@ -1,7 +1,9 @@
 package core
 
 import (
+	cryptorand "crypto/rand"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -82,6 +84,21 @@ func (s situation) isCut(a, b uint64) bool {
 		}
 	}
 	return false
+}
+
+// withdrawalTicks is how long an election may fail because nodes withdraw from an opposed one that
+// has entries which they lack. Among three nodes, or with one opposed, that must cost no time.
+func (s situation) withdrawalTicks() int {
+	opposed := 0
+	for _, traits := range s.traits {
+		if traits&opposedByOthers != 0 {
+			opposed++
+		}
+	}
+	if len(s.traits) == 3 || opposed < 2 || len(s.cuts) == 0 {
+		return 0
+	}
+	return 2 * lastResortAfterElectionTimeouts * electionTicks
 }
 
 // linksIn returns those links of a group whose bits are set.
@@ -206,7 +223,7 @@ func (r *trial) raftAllowsVote(voter, candidate uint64) bool {
 // run returns what went wrong, or "".
 func (r *trial) run() string {
 	for !r.commits() {
-		if r.ticks > 3*ticksPerTimeout+r.splitVotes()*2*electionTicks {
+		if r.ticks > 3*ticksPerTimeout+r.splitVotes()*2*electionTicks+r.withdrawalTicks() {
 			// Among five, the only node that reaches a quorum may lack an entry of the old leader.
 			if len(r.nodes) > 3 && !r.canWork(r.raftAllowsVote) {
 				return ""
@@ -215,7 +232,8 @@ func (r *trial) run() string {
 		}
 	}
 	// The rest is longer than any timer of the rules: a failed transfer, or failing elections.
-	const settling, resting = 10 * ticksPerTimeout, 7 * ticksPerTimeout
+	settling := 10*ticksPerTimeout + r.withdrawalTicks()
+	resting := 7*ticksPerTimeout + r.withdrawalTicks()
 	for restedSince, term := r.ticks, r.highestTerm; r.ticks < restedSince+resting; r.step() {
 		if r.highestTerm == term {
 			continue
@@ -234,6 +252,9 @@ func (r *trial) run() string {
 
 // trySituations skips those in which no quorum can work. It reports only the first failures.
 func trySituations(t *testing.T, situations []situation) {
+	// Raft draws its election timeouts from the global source.
+	defer func(before io.Reader) { cryptorand.Reader = before }(cryptorand.Reader)
+	cryptorand.Reader = rand.NewChaCha8([32]byte{})
 	tried, failed := 0, 0
 	for _, s := range situations {
 		if !s.canWork(func(_, _ uint64) bool { return true }) {
@@ -289,6 +310,21 @@ func situationsOfFive(seed uint64, count int) (all []situation) {
 		all = append(all, s)
 	}
 	return all
+}
+
+// The leader's first choice turns out to be stalled, and a better node is about to withdraw.
+func TestAFailedTransferIsFollowedByOneToABetterNode(t *testing.T) {
+	r := beginTrial(t, situation{
+		traits: []trait{
+			onStandby | opposedByOthers, opposedByOthers | withStalledPart, 0, opposedByOthers, 0,
+		},
+		cuts: [][2]uint64{{1, 5}, {2, 5}, {4, 5}}, part: health.Disk, haveMet: true,
+	})
+	for r.ticks < 2*ticksPerTimeout {
+		r.commits()
+	}
+	fixture.Equal(t, r.leader(), 3)
+	fixture.Equal(t, r.commits(), true)
 }
 
 // The stage slow has all situations.

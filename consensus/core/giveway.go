@@ -28,8 +28,10 @@ type leadState struct {
 	willStop   bool // AnnounceStop was called in this lead
 	// received is the transfer that made this node the leader, while both ranks stay as they were.
 	received rankedPair
-	// nextHandOver is the tick before which a leader does not try another transfer.
+	// nextHandOver is the tick before which a leader does not try another transfer. If a second
+	// voter has become better than firstChoice by then, that one gets a try at once.
 	nextHandOver uint64
+	firstChoice  uint64
 	// givingWayFor is the stalled part of a leader that gives way, Replication for an isolated one,
 	// and 0 while it does not. The leader steps down at stepDownAt, by the health clock.
 	givingWayFor health.Part
@@ -89,11 +91,23 @@ func (c *Core) tickLead() {
 		return
 	}
 	l.givingWayFor = 0
-	if successor != 0 && !cannotLead && c.ticks >= l.nextHandOver {
-		// A transfer that fails stops writes for an election timeout.
-		l.nextHandOver = c.ticks + lastResortAfterElectionTimeouts*uint64(c.cfg.ElectionTick)
-		c.Transfer(successor)
+	if successor != 0 && !cannotLead && c.transfer == nil {
+		c.tryHandOver(successor)
 	}
+}
+
+// tryHandOver begins a transfer, but seldom: one that fails stops writes for an election timeout.
+func (c *Core) tryHandOver(successor uint64) {
+	switch l := &c.lead; {
+	case c.ticks >= l.nextHandOver:
+		l.firstChoice = successor
+	case l.firstChoice != 0 && l.firstChoice != successor:
+		l.firstChoice = 0
+	default:
+		return
+	}
+	c.lead.nextHandOver = c.ticks + lastResortAfterElectionTimeouts*uint64(c.cfg.ElectionTick)
+	c.Transfer(successor)
 }
 
 // isDueToReplace reports whether this leader hands over to a voter by itself. The others would

@@ -58,8 +58,8 @@ func (w *world) sendMessage(from *node, m *core.Message) {
 	}
 	if m.GetType() == raftpb.MsgTimeoutNow {
 		w.stats.HandedOver++
-		if from.core.Health().Own.Stall.Disables() {
-			w.stats.GaveWay++ // perhaps without draining
+		if own := from.core.Health().Own; own.Stall.Disables() || own.Isolated {
+			w.stats.GaveWay++ // perhaps without draining, since it cannot commit
 		} else if !from.core.AllCommitted() {
 			w.failf("%s hands over at %v, and %v is sequenced and would be lost", from,
 				from.core.Committed(), from.core.Last())

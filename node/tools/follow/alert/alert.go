@@ -139,8 +139,8 @@ func (b *Board) Update(s *Observation, now Now) (raised, ended []Alert) {
 	elapsed, events := b.advanceClock(now)
 	wasLagging := b.lag > b.AlertTimeout
 	caughtUp := b.trackProgress(s, elapsed)
-	isCurrent := !s.IsStarting &&
-		(s.HasEnded || s.Verified >= s.Committed || caughtUp && !wasLagging)
+	isCurrent := s.HasEnded ||
+		!s.IsStarting && (s.Verified >= s.Committed || caughtUp && !wasLagging)
 	// A copy that is fetched or audited again shows the nodes of the past.
 	if caughtUp || b.Known != nil && s.Verified >= b.KnownAt {
 		if b.Known != nil {
@@ -214,6 +214,9 @@ func (b *Board) trackProgress(s *Observation, elapsed time.Duration) (caughtUp b
 	}
 	caughtUp = b.target > 0 || s.Committed > 0 && s.Verified >= s.Committed
 	b.target, b.lag = s.Committed, 0
+	if s.IsStarting { // the service may be far beyond the commit that the follower remembers
+		b.target = 0
+	}
 	return caughtUp
 }
 

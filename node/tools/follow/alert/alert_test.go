@@ -88,9 +88,9 @@ func TestAClockThatJumpsChangesOnlyDates(t *testing.T) {
 	w.Certificates = []certs.Certificate{
 		{Kind: certs.Service, Window: keys.ValidForDays(w.now.Wall, 300)},
 	}
-	w.HasPrimary, w.Committed, w.Nodes = false, 99, running("new")
+	w.HasPrimary, w.Nodes = false, running("new")
 	w.after(time.Second, "+code_changed")
-	w.now.Wall = w.now.Wall.AddDate(1, 0, 0)
+	w.now.Wall, w.Committed = w.now.Wall.AddDate(1, 0, 0), 99
 	w.after(time.Second, "+certificate +clock")
 	w.now.Wall = w.now.Wall.AddDate(-1, 0, 0)
 	w.after(time.Second, "-certificate")
