@@ -27,6 +27,7 @@ func (n *Node) startBackgroundJobs() {
 	}
 	n.goBackground(n.steerLead)
 	every(snapshotPollInterval, n.backup.DateEnd)
+	every(snapshotPollInterval, n.backup.UpdateJobs)
 	every(overlapPollInterval, func(context.Context) { n.certificates.serveAuthority() })
 	s := snapshots.Scheduler{
 		Ledger: r, Files: &snapshots.Files{Dir: n.opts.snapshotDirs()[0]},

@@ -2,7 +2,9 @@ package node
 
 import (
 	"context"
+	"slices"
 
+	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
 	"concordat/ledger/chunk"
@@ -44,6 +46,7 @@ func (n operatorView) Storage() scrub.Report {
 	r := scrub.Report{
 		NodeID: n.ID(), Damaged: n.scrubber.Damaged(), IndexLag: index.Lag,
 		Backup: n.backup.Newest(n.cluster.Committed().Seqno), BackupEnd: n.backup.End(),
+		BackupJobs: n.backup.Jobs(),
 	}
 	for _, name := range n.endpoints.LostModelFiles() {
 		r.Damaged = append(r.Damaged, scrub.File{Name: name, Place: scrub.InModels})
@@ -59,6 +62,21 @@ func (n operatorView) ObserveBackup(ctx context.Context, last, snapshot ledger.S
 	// The primary may have told of a later commit.
 	n.backup.ObserveEnd(min(last, n.state.Head().Seqno))
 	return n.backup.Observe(ctx, snapshot, false)
+}
+
+// ObserveBackupJob implements operator.Node.
+func (n operatorView) ObserveBackupJob(job scrub.BackupJob) (wasKnown bool) {
+	// This node may lag, so the run's word counts. A retirement must outrank each earlier run.
+	if job.IsRetired {
+		job.Last = n.state.Head().Seqno
+	}
+	return n.backup.ObserveJob(job)
+}
+
+func (n *Node) isMember(id string) bool {
+	tx := n.state.Begin()
+	defer tx.Release()
+	return slices.Contains(tables.MemberCerts.Keys(tx), id)
 }
 
 // observeArchivedSnapshot takes the backup's newest snapshot from the archive's last list.

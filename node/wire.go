@@ -50,6 +50,7 @@ func (n *Node) wireEndpoints() (err error) {
 	})
 	n.scrubber = n.newScrubber()
 	n.backup.SignedAt, n.backup.CommittedAt = n.history.SignedAt, n.history.CommittedAt
+	n.backup.IsMember = n.isMember
 	n.disks = capacity.New(capacity.Config{
 		Dirs: o.watchedDirs(), Limits: capacity.Limits{
 			Warning: o.Config.Ledger.FreeWarning.Bytes, Reserve: o.Config.Ledger.FreeReserve.Bytes,

@@ -19,7 +19,7 @@ func IsClosed(tx *kv.Tx) bool { return tx.Map(tables.ClosedServiceTable).Has(tab
 // a voted reader. A follower has no certificate until it has read the ledger, so the key counts.
 // The caller asks the list of revoked keys.
 func Admits(tx *kv.Tx, cert *x509.Certificate) bool {
-	if MemberOf(tx, cert) != "" || isMembersOperator(tx, keys.CertID(cert.Raw)) {
+	if OrganisationOf(tx, cert) != "" {
 		return true
 	}
 	isVoted := tables.NamesOperator(tx, keys.CertID(cert.Raw))
@@ -52,9 +52,15 @@ func hasKeyOf(knownPEM string, cert *x509.Certificate) bool {
 	return err == nil && keys.CertKeyID(known) == keys.CertKeyID(cert)
 }
 
-func isMembersOperator(tx *kv.Tx, id string) (found bool) {
+// OrganisationOf is MemberOf that also knows the certificate of a member's operator.
+func OrganisationOf(tx *kv.Tx, cert *x509.Certificate) (found string) {
+	if found = MemberOf(tx, cert); found != "" || cert == nil {
+		return found
+	}
 	tables.Members.EachReadable(tx, func(member string, m tables.MemberInfo) {
-		found = found || organisation.FromMember(member, m.MemberData).OperatorID == id
+		if organisation.FromMember(member, m.MemberData).OperatorID == keys.CertID(cert.Raw) {
+			found = member
+		}
 	})
 	return found
 }

@@ -21,11 +21,13 @@ type BackupSnapshot struct {
 type Backup struct {
 	// SignedAt and CommittedAt are those of history.Cache.
 	SignedAt, CommittedAt func(context.Context, ledger.Seqno) (uint64, error)
+	IsMember              func(id string) bool
 
 	mu     sync.Mutex
 	newest BackupSnapshot
 	known  bool
 	end    BackupEnd
+	jobs   []BackupJob // in the order of their last reports
 }
 
 // Observe records a snapshot. The archive has the last word. Otherwise the newest counts, because

@@ -6,7 +6,7 @@ import (
 	"concordat/ledger"
 )
 
-// BackupEnd is how far the longest backup reaches, as a client reports.
+// BackupEnd is how far a backup reaches, as a client reports.
 type BackupEnd struct {
 	Last ledger.Seqno `json:"last"`
 	// LacksSince is the time of the first commit after it, in seconds since 1970; 0 if there is
@@ -23,7 +23,7 @@ func (b *Backup) ObserveEnd(last ledger.Seqno) {
 	}
 }
 
-// End returns nil if no backup has told this process.
+// End returns that of the longest backup, or nil if none has told this process.
 func (b *Backup) End() *BackupEnd {
 	b.mu.Lock()
 	defer b.mu.Unlock()

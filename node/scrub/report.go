@@ -50,4 +50,5 @@ type Report struct {
 	IndexLag   uint64            `json:"index_lag"`
 	Backup     *BackupSnapshot   `json:"backup_snapshot,omitempty"` // nil if it is not known
 	BackupEnd  *BackupEnd        `json:"backup_end,omitempty"`
+	BackupJobs []BackupJob       `json:"backup_jobs,omitempty"`
 }

@@ -55,6 +55,20 @@ func TestABackupThatLacksAnOldCommitRaisesAnAlert(t *testing.T) {
 	}
 }
 
+func TestABackupJobThatWorksHidesNoStoppedOne(t *testing.T) {
+	const now = 3 * 24 * 60 // minutes
+	for elsewhere, want := range map[int][]string{9: {"ConcordatBackupJobStopped ledger"}, 11: nil} {
+		expectAlerts(t, activeAlerts(t, database{
+			"concordat_backup_job_last_seqno/member/a/backup/tape": {
+				{"ledger", now, 9}, {"ledger", now, elsewhere},
+			},
+			"concordat_backup_job_last_seqno/member/a/backup/cloud": {{"ledger", now, 11}},
+			"concordat_backup_last_seqno":                           {{"ledger", now, 11}},
+			"concordat_ledger_committed_seqno":                      {{"ledger", now, 11}},
+		}, time.Unix(now*60, 0)), want)
+	}
+}
+
 func expectAlerts(t *testing.T, got, want []string) {
 	t.Helper()
 	if !slices.Equal(got, want) {

@@ -50,3 +50,14 @@ func backupLast(r *scrapeState) []sample {
 	}
 	return []sample{newSample(float64(r.storage.BackupEnd.Last))}
 }
+
+// backupJobsLast shows a retired job as complete, which hides what other nodes still say of it.
+func backupJobsLast(r *scrapeState) (samples []sample) {
+	for _, job := range r.storage.BackupJobs {
+		if job.IsRetired {
+			job.Last = r.ledger.Committed().Seqno
+		}
+		samples = append(samples, newSample(float64(job.Last), job.MemberID, job.Label))
+	}
+	return samples
+}

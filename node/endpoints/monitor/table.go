@@ -68,6 +68,7 @@ var seriesTable = []seriesSpec{
 	{"backup_snapshot_timestamp_seconds", "", "When that snapshot was made, in seconds since 1970.", backupSeries(func(b *scrub.BackupSnapshot) uint64 { return b.SignedAt })},
 
 	{"backup_last_seqno", "", "The last transaction that a backup has reported to this node.", backupLast},
+	{"backup_job_last_seqno", "member,backup", "The same for each backup that has reported with an organisation's key. A retired one lacks nothing.", backupJobsLast},
 	{"memory_budget_bytes", "", "The memory that the node divides.", numberSeries(func(r *scrapeState) uint64 { return uint64(r.Budget.Plan.Total) })},
 	{"memory_share_bytes", "account", "The part of it that requests may take for one purpose.", accountSeries(func(u budget.Usage) float64 { return float64(u.Capacity) })},
 	{"memory_used_bytes", "account", "What requests have of that share.", coarseBytes(accountSeries(func(u budget.Usage) float64 { return float64(u.Used) }))},

@@ -91,6 +91,8 @@ type Node interface {
 	PollStorage(ctx context.Context) []scrub.Report
 	// ObserveBackup records the last seqno and the newest snapshot of a backup, each 0 for none.
 	ObserveBackup(ctx context.Context, last, snapshot ledger.Seqno) error
+	// ObserveBackupJob records what an organisation says of one of its backups.
+	ObserveBackupJob(scrub.BackupJob) (wasKnown bool)
 	// Group returns the voters; it is only called once the node has a ledger.
 	Group() membership.Group
 	// Health takes no lock.

@@ -1,10 +1,14 @@
 package operator
 
 import (
+	"cmp"
 	"net/http"
 	"strconv"
 
+	"concordat/governance/readers"
+	"concordat/ledger/keyring"
 	"concordat/node/http/frontend"
+	"concordat/node/nodeapi"
 	"concordat/node/scrub"
 )
 
@@ -15,6 +19,9 @@ var storageSchema = object(schemaMembers{"nodes": list(object(schemaMembers{
 	})),
 	"index_holes?": list(list(count)), "index_lag": count,
 	"backup_end?": object(schemaMembers{"last": count, "lacks_since": count}),
+	"backup_jobs?": list(object(schemaMembers{
+		"member_id": hash, "label": text, "last": count, "lacks_since": count, "retired?": flag,
+	})),
 	"backup_snapshot?": object(schemaMembers{
 		"seqno": count, "signed_at": count, "behind": count, "from_archive": flag,
 	}),
@@ -31,6 +38,9 @@ func (h *handlers) getStorage(c *frontend.Context) error {
 
 // reportBackup takes a backup's word for its end and its newest snapshot.
 func (h *handlers) reportBackup(c *frontend.Context) error {
+	if label, hasLabel := c.Query.Lookup("label"); hasLabel {
+		return h.reportBackupJob(c, label)
+	}
 	text, _ := c.Query.Lookup("snapshot")
 	seqno, err := strconv.ParseUint(text, 10, 64)
 	text, _ = c.Query.Lookup("last")
@@ -40,4 +50,30 @@ func (h *handlers) reportBackup(c *frontend.Context) error {
 			"The query parameter 'snapshot' must be 0, or the sequence number of a snapshot that this node can look up.")
 	}
 	return c.Raw(http.StatusNoContent, "", nil)
+}
+
+// reportBackupJob takes an organisation's word for the end of one of its backups.
+func (h *handlers) reportBackupJob(c *frontend.Context, label string) error {
+	job := scrub.BackupJob{Label: label}
+	if c.Ledger() != nil {
+		tx := c.Ledger().Begin()
+		defer tx.Release()
+		job.MemberID = readers.OrganisationOf(tx, c.PeerCertificate())
+	}
+	// Any member can name a key for its follower, also one that another organisation holds.
+	meant, _ := c.Query.Lookup("member")
+	if job.MemberID == "" || job.MemberID != cmp.Or(meant, job.MemberID) {
+		return askForKey("Only the key of a member, its follower or its operator can report a backup.")
+	}
+	retired, _ := c.Query.Lookup("retired")
+	text, _ := c.Query.Lookup("last")
+	var err error
+	if job.IsRetired = retired == "true"; !job.IsRetired {
+		job.Last, err = strconv.ParseUint(text, 10, 63)
+	}
+	if err != nil || keyring.ValidateLabel(label) != nil {
+		return invalidQuery(http.StatusBadRequest,
+			"The query needs a 'label' of 1 to 64 bytes of printable text, and a sequence number as 'last'.")
+	}
+	return c.JSON(nodeapi.BackupRecorded{WasKnown: h.Node.ObserveBackupJob(job)})
 }

@@ -306,5 +306,7 @@ func (p *fakeNode) NodesStillCopying(context.Context) []string { return p.copyin
 func (p *fakeNode) PollStorage(context.Context) []scrub.Report { return []scrub.Report{} }
 
 func (p *fakeNode) ObserveBackup(_ context.Context, _, _ ledger.Seqno) error { return nil }
-func (p *fakeNode) Lineage() *election.Known                                 { return nil }
-func (p *fakeNode) HealingBallot() *election.Ballot                          { return p.healing }
+
+func (p *fakeNode) ObserveBackupJob(scrub.BackupJob) bool { return false }
+func (p *fakeNode) Lineage() *election.Known              { return nil }
+func (p *fakeNode) HealingBallot() *election.Ballot       { return p.healing }

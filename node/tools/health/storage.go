@@ -65,7 +65,9 @@ func (s *Summary) judgeStorage(f *Facts, now time.Time) {
 		s.reportStorage("an index lags", "wait if its node has just started, or check that node's disk and archive")
 	}
 	s.Storage = strings.Join(append(parts, s.judgeBackup(f.Storage, now)), "; ")
-	s.judgeBackupEnd(f.Storage, now)
+	if !s.judgeBackupJobs(f, now) {
+		s.judgeBackupEnd(f.Storage, now)
+	}
 }
 
 func (s *Summary) reportStorage(problem, remedy string) {
@@ -124,8 +126,34 @@ func (s *Summary) judgeBackup(reports []scrub.Report, now time.Time) string {
 	return text
 }
 
-// judgeBackupEnd notices a backup job that has died, by the age of the first commit that it lacks.
-// Anybody may report, so that changes no exit code.
+// judgeBackupJobs judges each backup that has reported with an organisation's key by itself, and
+// returns whether one has stopped. A job may have told any of the nodes.
+func (s *Summary) judgeBackupJobs(f *Facts, now time.Time) (hasFound bool) {
+	var jobs []scrub.BackupJob
+	for _, r := range f.Storage {
+		for _, job := range r.BackupJobs {
+			if i := slices.IndexFunc(jobs, job.IsSameJob); i < 0 {
+				jobs = append(jobs, job)
+			} else if job.Last > jobs[i].Last || job.Last == jobs[i].Last && job.IsRetired {
+				jobs[i] = job
+			}
+		}
+	}
+	for _, job := range jobs {
+		owner := "member " + shortIDs([]string{job.MemberID})
+		if o := f.Organisations.ByMember(job.MemberID); o != nil && o.Name != "" {
+			owner = quote(o.Name)
+		}
+		name := fmt.Sprintf("the backup %s of %s", quote(job.Label), owner)
+		if !job.IsRetired && s.judgeEnd(name, job.BackupEnd, now,
+			", or see `concordat backup retire --help` if it has ended for good") {
+			hasFound = true
+		}
+	}
+	return hasFound
+}
+
+// judgeBackupEnd judges the longest backup, for the sake of jobs that report without a key.
 func (s *Summary) judgeBackupEnd(reports []scrub.Report, now time.Time) {
 	var longest scrub.BackupEnd
 	for _, r := range reports {
@@ -133,12 +161,20 @@ func (s *Summary) judgeBackupEnd(reports []scrub.Report, now time.Time) {
 			longest = *r.BackupEnd
 		}
 	}
-	age := now.Sub(time.Unix(int64(longest.LacksSince), 0))
-	if longest.LacksSince != 0 && age > maxBackupAge {
-		problem := "the backup lacks a commit of " + formatAge(age) + " ago"
-		s.report(Notice, problem)
-		s.Repairs = append(s.Repairs, problem+": check the job that runs `concordat backup run`")
+	s.judgeEnd("the backup", longest, now, "")
+}
+
+// judgeEnd notices a backup job that has died, by the age of the first commit that it lacks.
+// Nothing proves a report, so that changes no exit code.
+func (s *Summary) judgeEnd(name string, end scrub.BackupEnd, now time.Time, advice string) bool {
+	age := now.Sub(time.Unix(int64(end.LacksSince), 0))
+	if end.LacksSince == 0 || age <= maxBackupAge {
+		return false
 	}
+	problem := name + " lacks a commit of " + formatAge(age) + " ago"
+	s.report(Notice, problem)
+	s.Repairs = append(s.Repairs, problem+": check the job that runs `concordat backup run`"+advice)
+	return true
 }
 
 // outranks prefers an archive's word to a client's, and then the newer snapshot.

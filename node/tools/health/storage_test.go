@@ -70,3 +70,30 @@ func TestADeadBackupJobIsNoticedByItsFirstMissingCommit(t *testing.T) {
 	fixture.Equal(t, judge(scrub.BackupEnd{Last: 9}), "", "an idle service")
 	fixture.Equal(t, judge(dead, scrub.BackupEnd{Last: 11, LacksSince: uint64(now.Unix())}), "")
 }
+
+func TestALiveBackupJobHidesNoDeadOne(t *testing.T) {
+	now := time.Unix(1_800_000_000, 0)
+	live := scrub.BackupEnd{Last: 11}
+	judge := func(jobs ...scrub.BackupJob) string { // each is the word of another node
+		var f Facts
+		for _, job := range jobs {
+			f.Storage = append(f.Storage,
+				scrub.Report{Whole: true, BackupEnd: &live, BackupJobs: []scrub.BackupJob{job}})
+		}
+		s := new(Summary)
+		s.judgeStorage(&f, now)
+		return s.Problem
+	}
+	job := func(member, label string) scrub.BackupJob {
+		return scrub.BackupJob{MemberID: member, Label: label, BackupEnd: live}
+	}
+	dead := job("aa", "tape")
+	dead.BackupEnd = scrub.BackupEnd{Last: 9, LacksSince: uint64(now.AddDate(0, 0, -3).Unix())}
+	const problem = "the backup tape of member aa… lacks a commit of 3 days ago"
+	fixture.Equal(t, judge(dead, job("aa", "cloud")), problem)
+	fixture.Equal(t, judge(job("bb", "tape"), dead), problem, "another member's label")
+	fixture.Equal(t, judge(dead, job("aa", "tape")), "", "it has told another node since")
+	retired := dead
+	retired.IsRetired = true
+	fixture.Equal(t, judge(dead, retired)+judge(retired, dead), "")
+}

@@ -146,6 +146,7 @@ func (a app) runBackup(c *cobra.Command, f *runFlags, target string) error {
 		}
 		return cmdutil.WithCopyExitCode(err)
 	}
+	reporter.reportEnd(a.WithUnlockedKeys(ctx, c), r.Last.Seqno)
 	return a.printRun(f, target, r)
 }
 

@@ -26,7 +26,7 @@ import (
 // files must go although the source is down, and one that stays must be reported. It returns the
 // error of the whole run.
 func (a app) finishKeyring(ctx context.Context, j *backup.Job, r *backup.Result, runErr error,
-	reporter *keyringReporter) (err error) {
+	reporter *reporter) (err error) {
 	var u *backup.KeyringUpdate
 	if r != nil {
 		u = r.Keyring

@@ -34,8 +34,8 @@ var (
 	errNoErasure = errors.New("members have not voted for set_erasure")
 )
 
-// keyringReporter reports for one backup.
-type keyringReporter struct {
+// reporter reports to the service for one backup.
+type reporter struct {
 	urls string
 	cert []byte
 	// id is what nodes of 0.5.0 know the backup by.
@@ -55,8 +55,8 @@ func (f *runFlags) addLabelFlag(c *cobra.Command) {
 var notInLabel = regexp.MustCompile(`[^\w.]+`)
 
 func (f *runFlags) newReporter(c *cobra.Command, target string,
-	cert []byte) (*keyringReporter, error) {
-	r := &keyringReporter{urls: f.url, cert: cert, id: f.target.backupID(c, target)}
+	cert []byte) (*reporter, error) {
+	r := &reporter{urls: f.url, cert: cert, id: f.target.backupID(c, target)}
 	if p := cmdutil.ActiveProfile(c); p != nil && p.MemberCert != "" {
 		own, _ := cmdutil.CredentialReader(c).ReadCert(p.MemberCert) // a backup needs none
 		r.member, _ = client.MemberIDOf(own)
@@ -73,14 +73,14 @@ func (f *runFlags) newReporter(c *cobra.Command, target string,
 // announce reports the service's current file before a backup takes its first. So the backup counts
 // if the run is killed, and in a recovery from this very copy of the ledger. The report after the
 // run tells of a failure.
-func (r *keyringReporter) announce(ctx context.Context) {
+func (r *reporter) announce(ctx context.Context) {
 	r.isAnnounced = r.send(ctx, func(current keyring.Name) []keyring.Name {
 		return []keyring.Name{current}
 	}, errNoErasure) == nil
 }
 
 // report goes on after a node that knows of no erasure, whose state may be from before the vote.
-func (r *keyringReporter) report(ctx context.Context, files []keyring.Name) error {
+func (r *reporter) report(ctx context.Context, files []keyring.Name) error {
 	return r.send(ctx, func(keyring.Name) []keyring.Name { return keyring.Listed(files) }, nil)
 }
 
@@ -90,7 +90,7 @@ type listFunc func(current keyring.Name) []keyring.Name
 // send asks all nodes for their files at once. It then reports to one after the other, in the order
 // of their answers, until the report is committed. So each node of 0.5.0 gets it. It gives up at
 // the first node that fails with final.
-func (r *keyringReporter) send(ctx context.Context, list listFunc, final error) (failed error) {
+func (r *reporter) send(ctx context.Context, list listFunc, final error) (failed error) {
 	if r.urls == "" {
 		return errNoAddress
 	}
@@ -144,7 +144,7 @@ func fetchCurrent(ctx context.Context, node *client.Client) nodeKeyring {
 	}
 }
 
-func (r *keyringReporter) sendTo(ctx context.Context, node *client.Client,
+func (r *reporter) sendTo(ctx context.Context, node *client.Client,
 	report keyring.Report) error {
 	ctx, cancel := context.WithTimeout(ctx, keyringReportTimeout)
 	defer cancel()

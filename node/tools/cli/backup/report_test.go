@@ -35,7 +35,7 @@ func TestANodeThatKnowsNoErasureKeepsNoReportFromTheOthers(t *testing.T) {
 			fmt.Fprint(w, `{"transaction_id":"2.9","status":"Committed"}`)
 		}
 	})
-	r := &keyringReporter{urls: stale + "," + distant, cert: service.PEM, label: "vault"}
+	r := &reporter{urls: stale + "," + distant, cert: service.PEM, label: "vault"}
 	fixture.Check(t, r.report(t.Context(), []keyring.Name{file}))
 	fixture.Equal(t, len(reports), 1)
 }

@@ -16,10 +16,11 @@ func (a app) retireCmd() *cobra.Command {
 	var f runFlags
 	c := &cobra.Command{
 		Use:   "retire [PLACE]",
-		Short: "Tell the service that a backup has no keyring any more",
-		Long: "The service records which files of the keyring a backup has reported, and completes no later erasure until those are\n" +
-			"gone. If you will not run a backup again, delete its folder keyring, and run this command with your organisation's\n" +
-			"profile. Name the backup as its runs did, or only by the --label that status shows. The command deletes nothing.\n\n" + targetHelp,
+		Short: "Tell the service that a backup has ended, and has no keyring",
+		Long: "The command status names each backup that has stopped. The service also records which files of the keyring a backup has\n" +
+			"reported, and completes no later erasure until those are gone. If you will not run a backup again, delete its folder\n" +
+			"keyring, if it has one, and run this command with your organisation's profile.\n" +
+			"Name the backup as its runs did, or only by the --label that status shows. The command deletes nothing.\n\n" + targetHelp,
 		Example: "  concordat backup retire /mnt/backup --url https://127.0.0.1:8000",
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 && f.label != "" {
@@ -75,7 +76,11 @@ func (a app) retireBackup(c *cobra.Command, f *runFlags, target string) error {
 	}
 	name := cmp.Or(target, f.label)
 	outcome := "the nodes no longer wait for " + name
-	switch err := reporter.report(c.Context(), nil); {
+	wasJob := reporter.retireJob(c.Context())
+	err = reporter.report(c.Context(), nil)
+	wasKnown := wasJob || reporter.last.WasKnown
+	switch {
+	case errors.Is(err, errNoErasure) && wasJob:
 	case errors.Is(err, errNoKey):
 		a.Warn("the command withdraws no organisation's report, since " + err.Error())
 		outcome = "the nodes wait for no backup that has run without a key"
@@ -83,11 +88,11 @@ func (a app) retireBackup(c *cobra.Command, f *runFlags, target string) error {
 		a.Warn(err.Error())
 	case err != nil:
 		return fmt.Errorf("the service was not told, so run the command again when it answers: %w", err)
-	case !reporter.last.WasKnown && f.label != "":
+	case !wasKnown && f.label != "":
 		return cmdutil.Refused(fmt.Errorf("your organisation has no backup with the label %s: see `concordat status`", f.label))
-	case !reporter.last.WasKnown:
+	case !wasKnown:
 		outcome = "your organisation has no backup with the label " + reporter.label
 	}
-	out := map[string]any{"retired": name, "was_known": reporter.last.WasKnown}
+	out := map[string]any{"retired": name, "was_known": wasKnown}
 	return a.Print(out, func(w io.Writer) { fmt.Fprintln(w, outcome) })
 }

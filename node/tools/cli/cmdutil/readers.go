@@ -45,12 +45,27 @@ type readerKeys struct {
 // may return nil.
 func (a *App) WithReaderKeys(c *cobra.Command,
 	findProfile func() *profile.Profile) context.Context {
-	ctx := c.Context()
-	r := &readerKeys{commandLine: commandLine{a, c}, byKey: map[string]*tls.Certificate{}}
-	r.profile = func() *profile.Profile { return cmp.Or(findProfile(), &profile.Profile{}) }
+	ctx, r := c.Context(), a.newReaderKeys(c, findProfile)
 	r.named = sync.OnceValue(r.loadNamed)
 	r.member = sync.OnceValue(func() *tls.Certificate { return r.loadMember(ctx) })
 	return client.WithReaders(ctx, r.each)
+}
+
+// WithUnlockedKeys is WithReaderKeys for requests that are not worth a question to a person.
+func (a *App) WithUnlockedKeys(ctx context.Context, c *cobra.Command) context.Context {
+	r := a.newReaderKeys(c, func() *profile.Profile { return ActiveProfile(c) })
+	r.member = func() *tls.Certificate { return nil }
+	r.named = func() *tls.Certificate {
+		identity, _ := r.load(credential.Reader{}, r.namedFile()) // nil if it is locked
+		return identity
+	}
+	return client.WithReaders(ctx, r.each)
+}
+
+func (a *App) newReaderKeys(c *cobra.Command, findProfile func() *profile.Profile) *readerKeys {
+	r := &readerKeys{commandLine: commandLine{a, c}, byKey: map[string]*tls.Certificate{}}
+	r.profile = func() *profile.Profile { return cmp.Or(findProfile(), &profile.Profile{}) }
+	return r
 }
 
 func (r *readerKeys) namedFile() string {
