@@ -62,6 +62,8 @@ type Genesis struct {
 	// FounderSignature is the node's signature over tables.FounderDigest. It is written with the
 	// seats.
 	FounderSignature []byte
+	// Attempt is the row of tables.FoundingAttempt.
+	Attempt uint64
 }
 
 // Check checks the founding configuration without writing anything. Its errors are about the
@@ -122,6 +124,11 @@ func (g *Genesis) Write(tx *kv.Tx) error {
 	}
 	if err := g.writeSeats(tx); err != nil {
 		return err
+	}
+	if g.Attempt > 0 {
+		if err := tables.FoundingAttempt.Put(tx, g.Attempt); err != nil {
+			return err
+		}
 	}
 	if err := g.Trust.Write(tx); err != nil {
 		return err

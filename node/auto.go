@@ -56,6 +56,7 @@ func (a *autoStarter) prepareBoot() error {
 	c := a.opts.Config
 	a.boot = boot.New(boot.Config{
 		Node: a, Target: a.otherTarget(), Setback: a.opts.Setback, Instruction: a.instruction,
+		IsFounder: a.instruction.Task != boot.Unstated && a.hasFoundersConfig(),
 		Folders: boot.Folders{
 			Ledger: a.opts.resolvePath(c.Ledger.Directory), Archives: a.opts.archiveDirs(),
 			Snapshots: a.opts.snapshotDirs(),
@@ -70,7 +71,7 @@ func (a *autoStarter) prepareBoot() error {
 	if boot.Decide(&boot.View{Self: self}).Action != boot.Found {
 		return a.openState()
 	}
-	if err := (&genesisStarter{a.Node}).createService(); err != nil {
+	if err := (&genesisStarter{Node: a.Node, attempt: a.instruction.Attempt}).createService(); err != nil {
 		return err
 	}
 	a.KeepCertificate(string(a.id.service.cert))
@@ -93,9 +94,21 @@ func (a *autoStarter) EndInstruction() {
 	}
 }
 
+// InstructFounding implements boot.Node.
+func (a *autoStarter) InstructFounding(attempt uint64) error {
+	err := boot.Instruction{Task: boot.FoundTask, Attempt: attempt}.Write(a.instructionDir())
+	if err == nil {
+		err = os.Remove(a.opts.resolvePath(a.opts.Config.Command.ServiceCert))
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return chunk.OS.SyncDir(a.instructionDir())
+}
+
 // RecoverService implements boot.Node.
 func (a *autoStarter) RecoverService(ctx context.Context, previous *x509.Certificate) error {
-	r := &recoveryStarter{genesisStarter: genesisStarter{a.Node}}
+	r := &recoveryStarter{genesisStarter: genesisStarter{Node: a.Node}}
 	inputs, err := r.makeSuccessor(previous)
 	if err != nil {
 		return err
@@ -122,12 +135,16 @@ func (a *autoStarter) otherTarget() string {
 	return target
 }
 
+func (a *autoStarter) hasFoundersConfig() bool {
+	return len(a.opts.Config.Command.Start.Members) > 0 && a.otherTarget() == ""
+}
+
 // mayFound reports whether nothing here shows that a service exists, or has existed.
 func (a *autoStarter) mayFound() bool {
 	c := &a.opts.Config.Command
 	_, errCert := os.Stat(a.opts.resolvePath(c.ServiceCert))
 	archives, err := chunk.OpenDir(chunk.ReadableArchives(a.opts.archiveDirs())...)
-	return a.instruction.AllowsFounding() && len(c.Start.Members) > 0 && a.otherTarget() == "" &&
+	return a.instruction.AllowsFounding() && a.hasFoundersConfig() &&
 		errors.Is(errCert, fs.ErrNotExist) && a.opts.checkLedgerDirEmpty() == nil &&
 		err == nil && archives.Empty()
 }
@@ -185,7 +202,7 @@ func (a *autoStarter) JoinService(target string, service *x509.Certificate) erro
 
 // BeginSuccessor implements boot.Node.
 func (a *autoStarter) BeginSuccessor(d *boot.Disk, previous *x509.Certificate) (string, error) {
-	r := &recoveryStarter{genesisStarter: genesisStarter{a.Node}}
+	r := &recoveryStarter{genesisStarter: genesisStarter{Node: a.Node}}
 	inputs, err := r.makeSuccessor(previous)
 	if err != nil {
 		return "", err

@@ -16,7 +16,10 @@ import (
 )
 
 // genesisStarter starts a node that makes a new service.
-type genesisStarter struct{ *Node }
+type genesisStarter struct {
+	*Node
+	attempt uint64 // see tables.FoundingAttemptTable
+}
 
 // createService makes the service, with this node as its only one.
 func (n *genesisStarter) createService() error {
@@ -140,7 +143,7 @@ func (n *genesisStarter) buildGenesis() (*governance.Genesis, error) {
 		ServiceCert: string(n.id.service.cert),
 		ServiceData: serviceData, NodeID: n.id.node.ID(), Node: info,
 		EndorsedCert: string(n.id.service.endorsed), Trust: trust, Operators: operators,
-		FounderSignature: signature,
+		FounderSignature: signature, Attempt: n.attempt,
 	}, nil
 }
 

@@ -165,13 +165,13 @@ func Start(o Options) (*Node, error) {
 
 func (n *Node) start() error {
 	n.startFolderProbes()
-	begin, then := (&genesisStarter{n}).createService, func() error { return nil }
+	begin, then := (&genesisStarter{Node: n}).createService, func() error { return nil }
 	switch n.opts.Config.Command.Type {
 	case "Join":
 		j := &joinStarter{Node: n, target: n.opts.Config.Command.Join.Target}
 		begin, then = j.prepareJoin, j.startJoin
 	case "Recover":
-		r := &recoveryStarter{genesisStarter: genesisStarter{n}}
+		r := &recoveryStarter{genesisStarter: genesisStarter{Node: n}}
 		begin, then = r.prepareRecovery, r.startRecovery
 	case "Auto":
 		a := &autoStarter{Node: n}

@@ -63,6 +63,7 @@ var (
 	Renewed          = Cell[Renewal]{RenewalTable}
 	MemberRoots      = Rows[MemberRoot]{MemberRootsTable}
 	Seating          = Cell[SeatingRecord]{SeatingTable}
+	FoundingAttempt  = Cell[uint64]{FoundingAttemptTable}
 	Approvals        = Rows[[]byte]{ApprovalsTable} // COSE_Sign1 over a witness.Approval
 	Authority        = Cell[AuthorityCerts]{AuthorityTable}
 	Inputs           = Cell[map[string]ScriptInputs]{ScriptInputsTable}

@@ -118,6 +118,9 @@ const (
 	// SeatingTable is Concordat's own. Its row says which seats the service began with, and who
 	// took them before it opened.
 	SeatingTable = internal + "concordat.seating"
+	// FoundingAttemptTable is Concordat's own. Its row counts the services that the founder's node
+	// began before this one, and that ended unopened. Without any there is no row.
+	FoundingAttemptTable = internal + "concordat.founding_attempt"
 	// ApprovalsTable is Concordat's own. It has the signed approvals of a recovery, by member.
 	ApprovalsTable = internal + "concordat.recovery_approvals"
 	// AuthorityTable is Concordat's own. Its row has the certificates of the certificate authority.

@@ -112,6 +112,7 @@ var All = []Table{
 	jsonTable[MemberRoot](MemberRootsTable, Native),
 	jsonCell[map[string]ScriptInputs](ScriptInputsTable, Native),
 	jsonCell[SeatingRecord](SeatingTable, Native),
+	jsonCell[uint64](FoundingAttemptTable, Native),
 	jsonTable[[]byte](ApprovalsTable, Native),
 	jsonTable[FollowerKey](FollowerKeysTable, Native),
 	jsonTable[DisclosureRead](DisclosureReadsTable, Native),

@@ -57,6 +57,8 @@ type Node interface {
 	RecoverService(ctx context.Context, previous *x509.Certificate) error
 	// EndInstruction leaves no task in the node's folder.
 	EndInstruction()
+	// InstructFounding leaves that task there, and no service's certificate.
+	InstructFounding(attempt uint64) error
 }
 
 // Setback is what a process remembers of the attempts before its last restart.
@@ -74,6 +76,8 @@ type Config struct {
 	Setback Setback
 	// Instruction is what the node's folder had when the node started.
 	Instruction Instruction
+	// IsFounder: `init service` has written that folder.
+	IsFounder bool
 
 	// About the node: its row, its key, and the evidence about that key.
 	Row      *tables.NodeInfo
@@ -276,6 +280,8 @@ func (b *Boot) carryOut(ctx context.Context, d Decision) error {
 			cmp.Or(reason, "its service is open, and has a primary"))
 	}
 	switch d.Action {
+	case FoundAgain:
+		return cmp.Or(b.prepareNextAttempt(), error(&GaveUpError{Reason: reason}))
 	case Recover:
 		b.dropDisk()
 		b.update(func(s *Self) { s.Phase, s.Floor, s.Seats = Successor, Position{}, nil })
@@ -289,6 +295,12 @@ func (b *Boot) carryOut(ctx context.Context, d Decision) error {
 		service, err := keys.ParseCertPEM([]byte(d.Target.ServiceCert))
 		if err != nil {
 			return err
+		}
+		if b.disk.isUnopened() && d.Target.Recoveries == 0 &&
+			d.Target.Service != b.disk.position.Service { // the founder has begun again
+			if err := b.disk.discard(); err != nil {
+				return err
+			}
 		}
 		b.update(func(s *Self) {
 			s.Phase, s.Service, s.Target = Joining, d.Target.Service, d.Target.Address
@@ -375,6 +387,7 @@ func (b *Boot) surveyDisk(ctx context.Context) {
 			Generation: self.Ledger.Recoveries, Key: self.Ledger.Service,
 		}))
 	}
+	self.MayFoundAgain = b.cfg.IsFounder && d.isUnopened()
 	self.ReadTime, self.MustRecover = time.Since(began), b.isDueForRecovery(d)
 	b.base.Store(&self)
 }
@@ -407,10 +420,10 @@ func (b *Boot) ledgerObstacle(d *Disk) string {
 	case errors.Is(d.err, errNoLedger):
 		return fmt.Sprintf("it has no ledger, and waits for an open service at %s",
 			cmp.Or(b.cfg.Target, strings.Join(b.addresses, ", ")))
-	case isUnopened && !b.cfg.Instruction.AllowsFounding():
-		return "its service was never opened, and no node of it runs: to found it again, all organisations remove node/ and service_cert.pem, and repeat `concordat init service` and `concordat join`"
+	case isUnopened && b.cfg.IsFounder:
+		return "its service was never opened: it goes on with the other nodes, or founds the service again once half of them wait too: start them"
 	case isUnopened:
-		return "its service was never opened, and no node of it runs: to found it again, empty ledger.directory and remove command.service_certificate_file on all its machines"
+		return "its service was never opened, and has no primary: start the founder's node, and `concordat up` or `concordat join` here, which put the new service's certificate into command.service_certificate_file; without an invitation, empty ledger.directory and remove that file on all machines"
 	case d.err != nil:
 		return fmt.Sprintf("it waits for an open service, because its ledger does not replay: %v", d.err)
 	}

@@ -20,13 +20,14 @@ type Action string
 
 // The actions.
 const (
-	Found   Action = "found"
-	Recover Action = "recover" // without the other seats, as command.type Recover does
-	Join    Action = "join"
-	Begin   Action = "begin a successor"
-	Stay    Action = "stay"
-	GiveUp  Action = "give up" // and boot again, with new keys
-	Wait    Action = "wait"
+	Found      Action = "found"
+	FoundAgain Action = "found again"
+	Recover    Action = "recover" // without the other seats, as command.type Recover does
+	Join       Action = "join"
+	Begin      Action = "begin a successor"
+	Stay       Action = "stay"
+	GiveUp     Action = "give up" // and boot again, with new keys
+	Wait       Action = "wait"
 )
 
 // Decision is the result of Decide.
@@ -96,6 +97,9 @@ func (v *View) decideWaiting() Decision {
 	}
 	if len(v.Seen) == 1 && v.Seen[0].Retired && v.Self.Ledger.IsZero() {
 		return decide(Wait, "the node at %s is retired: name another as command.join.target_rpc_address", v.Seen[0].Address)
+	}
+	if v.mayFoundAgain() {
+		return decide(FoundAgain, "its service has ended before the opening")
 	}
 	if v.Self.Position.IsZero() {
 		return decide(Wait, "%s", v.Self.Obstacle)

@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strconv"
 
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/chunk"
@@ -38,6 +39,8 @@ type Instruction struct {
 	Task Task
 	// Previous is the certificate of the service to recover. It follows the line of RecoverTask.
 	Previous *x509.Certificate
+	// Attempt follows the line of FoundTask, unless it is 0. See tables.FoundingAttemptTable.
+	Attempt uint64
 }
 
 // AllowsFounding reports whether a node that knows no service may found one.
@@ -48,6 +51,9 @@ func (i Instruction) Encode() []byte {
 	text := []byte(i.Task + "\n")
 	if i.Previous != nil {
 		text = append(text, keys.CertPEM(i.Previous.Raw)...)
+	}
+	if i.Attempt > 0 {
+		text = fmt.Appendln(text, i.Attempt)
 	}
 	return text
 }
@@ -63,7 +69,10 @@ func ParseInstruction(text []byte) (Instruction, error) {
 		return Instruction{Task: task}, nil
 	}
 	if cert, err := keys.ParseCertPEM(rest); task == RecoverTask && err == nil {
-		return Instruction{task, cert}, nil
+		return Instruction{Task: task, Previous: cert}, nil
+	}
+	if attempt, err := strconv.ParseUint(string(rest), 10, 32); task == FoundTask && err == nil {
+		return Instruction{Task: task, Attempt: attempt}, nil
 	}
 	return Instruction{}, errors.New("want the line none, the line found, or the line recover and a service's certificate")
 }

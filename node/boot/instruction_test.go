@@ -24,6 +24,7 @@ func TestAFolderFoundsOnlyWithoutAnInstructionOrByOne(t *testing.T) {
 	fixture.Equal(t, fixture.Must(ReadInstruction(dir))(t).AllowsFounding(), true, "as in 0.5.0")
 	for text, allows := range map[string]bool{
 		"found\n": true, "found\r\n": true, "none": false, "recover\n" + newCertificate(t): false,
+		"found\n2\n": true,
 	} {
 		fixture.Write(t, filepath.Join(dir, InstructionName), []byte(text))
 		fixture.Equal(t, fixture.Must(ReadInstruction(dir))(t).AllowsFounding(), allows, text)
@@ -33,7 +34,9 @@ func TestAFolderFoundsOnlyWithoutAnInstructionOrByOne(t *testing.T) {
 func TestADamagedInstructionIsNotTakenForAMissingOne(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, InstructionName)
-	for _, text := range []string{"", "\nfound", "Found", "found\nnone", "recover\n", "recover\nx"} {
+	for _, text := range []string{
+		"", "\nfound", "Found", "found\nnone", "found\n-1", "none\n1", "recover\n", "recover\nx",
+	} {
 		fixture.Write(t, path, []byte(text))
 		_, err := ReadInstruction(dir)
 		fixture.Fails(t, err, "put the line none into it")

@@ -166,7 +166,8 @@ func (r *replay) isWhole() bool {
 func isBootTable(name string) bool {
 	return strings.HasPrefix(name, "public:ccf.gov.nodes.") ||
 		strings.HasPrefix(name, "public:ccf.gov.service.") || name == tables.AuthorityTable ||
-		name == tables.HistoricalSecretTable || name == tables.SnapshotEvidenceTable
+		name == tables.HistoricalSecretTable || name == tables.SnapshotEvidenceTable ||
+		name == tables.FoundingAttemptTable
 }
 
 // bootState is a state that keeps only the tables that a boot reads.

@@ -216,9 +216,6 @@ func (c *joinAttempt) addNode() (*Response, error) {
 	if !reached {
 		return c.addPending(row)
 	}
-	if waitsForThirdFounder(c.tx) && !c.hasFellowFounder(&row) {
-		return c.addPending(row)
-	}
 	return c.addTrusted(row)
 }
 

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"concordat/governance/tables"
-	"concordat/ledger/kv"
 )
 
 // isStranger reports whether the ledger of a recovery names its operators, and not that of a node.
@@ -54,32 +53,6 @@ func (c *joinAttempt) takeSeat(row *tables.NodeInfo) error {
 	return claim.Take(c.tx, c.id)
 }
 
-// waitsForThirdFounder reports whether a new service keeps its first node as the only voter. Two
-// voters survive no restart, and a service that has not opened cannot be recovered. The wait ends
-// when the opening is near: members have made a proposal, or both of two founders are active.
-func waitsForThirdFounder(tx *kv.Tx) bool {
-	service, _, _ := tables.Service.Get(tx) // one that cannot be read is not opening
-	seating, _, _ := tables.Seating.Get(tx)
-	if service.Status != tables.ServiceOpening || len(seating.Holders) != 1 ||
-		tx.Map(tables.ProposalsTable).Size() > 0 {
-		return false
-	}
-	waits := seating.Seats > 2
-	tables.Members.EachReadable(tx, func(_ string, m tables.MemberInfo) {
-		waits = waits || m.Status != tables.MemberActive
-	})
-	return waits
-}
-
-// hasFellowFounder reports whether the node of another founder could take its seat now.
-func (c *joinAttempt) hasFellowFounder(own *tables.NodeInfo) (has bool) {
-	tables.Nodes.EachReadable(c.tx, func(id string, row tables.NodeInfo) {
-		has = has || row.Status == tables.NodePending && row.Operator != own.Operator &&
-			c.runs(id) && !c.mustWait(&row) && (c.Reach == nil || c.Reach(id, AddressOf(&row)))
-	})
-	return has
-}
-
 // recordMissingSeats notes why nodes wait in a service that gives seats.
 func (x *replacementSearch) recordMissingSeats() error {
 	if err := x.loadNodes(); err != nil {
@@ -90,9 +63,6 @@ func (x *replacementSearch) recordMissingSeats() error {
 		claim, err := tables.ClaimSeat(x.tx, &row)
 		if err != nil {
 			return err.Error()
-		}
-		if claim.Refusal == "" && waitsForThirdFounder(x.tx) {
-			return "it waits for the other founders, since two nodes would survive no restart"
 		}
 		return claim.Refusal
 	})

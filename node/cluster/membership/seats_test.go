@@ -42,7 +42,6 @@ func newSeatedEnv(t *testing.T, status tables.ServiceStatus) *seatedEnv {
 	first.info.Operator, first.info.Status = w.operators["alice"].ID, tables.NodeTrusted
 	w.running[first.id] = true
 	w.put(func(tx *kv.Tx) {
-		tables.Proposals.Put(tx, "opening", []byte("{}")) // so a second founder waits for no third
 		fixture.Check(t, errors.Join(seats.Begin(tx, first.id, &first.info),
 			tables.Nodes.Put(tx, first.id, first.info)))
 	})
@@ -295,18 +294,4 @@ func TestASeatIsNotGivenToANodeThatLacksAFeatureInUse(t *testing.T) {
 	n := newNode(t, "c:1")
 	declare(&n.info)
 	w.expect(n, "carol", tables.NodeTrusted, 2)
-}
-
-func TestASecondFounderWaitsForAThirdThatRuns(t *testing.T) {
-	w := newSeatedEnv(t, tables.ServiceOpening)
-	w.put(func(tx *kv.Tx) { tables.Proposals.Delete(tx, "opening") })
-	bob, carol := newNode(t, "b:1"), newNode(t, "c:1")
-	w.expect(bob, "bob", tables.NodePending, 1)
-	fixture.Contains(t, w.reason(bob), "waits for the other founders")
-	w.expect(newNode(t, "d:1"), "", tables.NodePending, 1)
-	w.expect(bob, "bob", tables.NodePending, 1)
-	w.running[bob.id] = false
-	w.expect(carol, "carol", tables.NodePending, 1)
-	w.expect(newNode(t, "b:1"), "bob", tables.NodeTrusted, 2)
-	w.expect(carol, "carol", tables.NodeTrusted, 3)
 }

@@ -17,6 +17,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/witness"
 	"concordat/node/client"
+	"concordat/node/tools/pledge"
 )
 
 // ErrTurnedBack: a service does not continue what the organisation has seen.
@@ -43,6 +44,8 @@ type Guard struct {
 	// certificates of such services or of their authority. Memories and the ledger add to both.
 	KnownURLs  []string
 	KnownCerts []byte
+	// Founding is the member's folder while that takes part in a founding, else "".
+	Founding pledge.Folder
 	// DryRun records nothing.
 	DryRun bool
 	// ServiceCert is the PEM certificate that the member trusts: of the service, or of its
@@ -445,6 +448,12 @@ func (g *Guard) checkBallot(ctx context.Context, ballot string) (ledger.Seqno, e
 		return 0, nil
 	}
 	info, err := g.Service.ServiceInfo(ctx)
+	mayOpen := err != nil || info.Status == string(tables.ServiceOpening)
+	if g.Founding != "" && mayOpen && !g.DryRun {
+		if err := g.Founding.Vote(ctx, keyID(g.ServiceCert)); err != nil {
+			return 0, err
+		}
+	}
 	memories, errMemories := g.Memories()
 	if err != nil && errMemories == nil && len(memories) == 0 {
 		return 0, g.skipClosedRoute(err) // a gateway may pass on only proposals and ballots

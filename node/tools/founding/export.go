@@ -19,6 +19,7 @@ import (
 	"concordat/node/client/profile"
 	"concordat/node/config"
 	"concordat/node/tools/followerkeys"
+	"concordat/node/tools/pledge"
 	"concordat/node/transfer/catchup"
 )
 
@@ -214,6 +215,9 @@ func (f *Folder) PublicPart(urls []string, memory string) (Files, error) {
 		p.Invitation = acceptedFile
 		if err := addFile(files, acceptedFile, f.Profile.Invitation); err != nil {
 			return nil, err
+		}
+		if text, err := readFile(f.path(pledge.FileName)); err == nil { // or it has pinned nothing
+			files[pledge.FileName] = text
 		}
 	}
 	text, err := json.MarshalIndent(p, "", "  ")

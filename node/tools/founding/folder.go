@@ -20,6 +20,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/client/profile"
 	"concordat/node/tools/ownnode"
+	"concordat/node/tools/pledge"
 )
 
 // Names in an organisation's folder.
@@ -251,11 +252,15 @@ func (f *Folder) saveProfile() error {
 }
 
 // pin keeps the certificate of the verified service.
-func (f *Folder) pin(serviceCert string) error {
-	if err := f.endFounding(); err != nil {
+func (f *Folder) pin(ctx context.Context, s *session) error {
+	if err := f.endFounding(); err != nil || s.isPinStored {
 		return err
 	}
-	return f.replaceFile(serviceCertFile, []byte(serviceCert))
+	if err := pledge.Folder(f.dir).Join(ctx, s.pinned, s.attempt); err != nil {
+		return err
+	}
+	s.isPinStored = true
+	return f.replaceFile(serviceCertFile, []byte(s.serviceCert))
 }
 
 // readPin returns the id of the pinned service's key, "" if there is none.

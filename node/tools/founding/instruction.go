@@ -38,7 +38,7 @@ var (
 // copy, as under systemd or on a data disk, and no further copy may found another.
 func (f *Folder) endFounding() error {
 	i, err := boot.ReadInstruction(f.path(NodeDir))
-	if err != nil || i.Task != boot.FoundTask {
+	if err != nil || i.Task != boot.FoundTask || i.Attempt > 0 { // the node itself wrote that
 		return nil // a node that cannot read the file does not start
 	}
 	return done.Write(f.path(NodeDir))

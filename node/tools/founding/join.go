@@ -110,13 +110,10 @@ func (f *Folder) Join(ctx context.Context, inv *Invitation, at *Addresses, a Act
 	if err := f.saveInvitation(inv); err != nil {
 		return err
 	}
-	if err := f.pin(s.serviceCert); err != nil {
+	if err := f.pin(ctx, s); err != nil {
 		return err
 	}
-	if err := s.poll(ctx, timeout, s.activate); err != nil {
-		return err
-	}
-	if err := s.poll(ctx, timeout, f.followerKeyStep(s)); err != nil || !s.isOpen() {
+	if err := s.poll(ctx, timeout, f.enterStep(s)); err != nil || !s.isOpen() {
 		return err
 	}
 	return f.finish(s)
@@ -178,13 +175,14 @@ func (f *Folder) Complete(ctx context.Context, inv *Invitation, a Actor) error {
 		return err
 	}
 	defer s.close()
-	pin := func(context.Context) error { return f.pin(s.serviceCert) }
-	for _, step := range []func(context.Context) error{
-		pin, s.activate, f.followerKeyStep(s), s.open,
-	} {
-		if err := s.poll(ctx, 0, step); err != nil {
+	enterOnce := f.enterStep(s)
+	if err := s.poll(ctx, 0, func(ctx context.Context) error {
+		if err := enterOnce(ctx); err != nil {
 			return err
 		}
+		return s.open(ctx)
+	}); err != nil {
+		return err
 	}
 	s.withdrawLateProposal(ctx)
 	return f.finish(s)
@@ -200,7 +198,7 @@ func (f *Folder) AwaitOpening(ctx context.Context, inv *Invitation, a Actor) err
 		return err
 	}
 	defer s.close()
-	pin := func(context.Context) error { return f.pin(s.serviceCert) }
+	pin := func(ctx context.Context) error { return f.pin(ctx, s) }
 	if err := s.poll(ctx, 0, pin); err != nil {
 		return err
 	}
@@ -210,13 +208,24 @@ func (f *Folder) AwaitOpening(ctx context.Context, inv *Invitation, a Actor) err
 	return f.finish(s)
 }
 
-// followerKeyStep returns the step that gives the member's follower a key of its own.
-func (f *Folder) followerKeyStep(s *session) func(context.Context) error {
-	return func(ctx context.Context) error {
-		if !s.charter.Rules.FollowerKeys {
+// enterStep returns the step that pins a service, activates the member, and gives its follower a
+// key of its own. It does so once in each attempt of the founder.
+func (f *Folder) enterStep(s *session) func(context.Context) error {
+	entered := ""
+	return func(ctx context.Context) (err error) {
+		if entered == s.pinned {
 			return nil
 		}
-		return f.NameFollowerKey(ctx, s.client, s.Member, s.Say)
+		if err = f.pin(ctx, s); err == nil {
+			err = s.activate(ctx)
+		}
+		if err == nil && s.charter.Rules.FollowerKeys {
+			err = f.NameFollowerKey(ctx, s.client, s.Member, s.Say)
+		}
+		if err == nil {
+			entered = s.pinned
+		}
+		return err
 	}
 }
 
@@ -263,7 +272,10 @@ func (f *Folder) newSession(inv *Invitation, a Actor) (*session, error) {
 	if pinned != "" {
 		known = append(known, f.Profile.URLs...)
 	}
-	s := &session{Actor: a, reader: newReader(&inv.Charter, a, pinned), known: known}
+	s := &session{
+		Actor: a, reader: newReader(&inv.Charter, a, pinned), known: known,
+		folder: f, isPinStored: pinned != "",
+	}
 	if f.mustHandOver(inv) {
 		s.instructedDir = f.path(NodeDir)
 	}

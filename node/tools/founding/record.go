@@ -17,6 +17,7 @@ import (
 type record struct {
 	charter     *Charter
 	serviceCert string // of the first entry; "" until that was read
+	attempt     uint64 // see tables.FoundingAttemptTable
 	opening     []byte // the text of the charter's proposal for this service
 
 	active map[string]bool            // by the id of the member
@@ -73,6 +74,9 @@ func (r *record) applyGenesis(ws ledger.WriteSet) error {
 	}
 	if service.Cert == "" {
 		return mismatch("its first entry creates no service")
+	}
+	if r.attempt, err = decodeCell(ws, tables.FoundingAttempt); err != nil {
+		return err
 	}
 	r.serviceCert, r.opening = service.Cert, r.charter.openingProposal(service.Cert)
 	return r.charter.checkGenesis(ws)

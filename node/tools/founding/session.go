@@ -44,11 +44,16 @@ func (w *Waiting) Error() string { return "waiting for " + w.For }
 // errActed asks for another look at the ledger.
 var errActed = errors.New("the ledger does not show the last step yet")
 
+var errNoLedger = errors.New("it has no ledger yet")
+
 // session is one member's part in a founding. One goroutine uses it.
 type session struct {
 	Actor
 	*reader
-	known []string // addresses of nodes, apart from those in the ledger
+	folder *Folder
+	// isPinStored is false until the folder has the certificate of the pinned service.
+	isPinStored bool
+	known       []string // addresses of nodes, apart from those in the ledger
 	// instructedDir is the node's folder while that has an instruction for the founder's pod.
 	instructedDir string
 
@@ -106,7 +111,13 @@ func (s *session) refresh(ctx context.Context) error {
 		s.instructedDir = ""
 		s.Say("your node's pod has the instruction to found the service")
 	}
+	return s.findService(ctx)
+}
+
+// findService asks each known node for the pinned service. Only if none has that, it tries another.
+func (s *session) findService(ctx context.Context) error {
 	var first error
+	other := "" // the address of a node whose ledger has another origin
 	urls := slices.Concat(s.known, s.urls())
 	for i, address := range urls {
 		if slices.Index(urls, address) < i {
@@ -114,13 +125,23 @@ func (s *session) refresh(ctx context.Context) error {
 		}
 		err := s.connect(ctx, address)
 		if err == nil {
+			err = s.checkOrigin(ctx)
+		}
+		if errors.Is(err, errOtherService) {
+			other = cmp.Or(other, address)
+			continue
+		}
+		if err == nil {
 			err = s.readOrDisconnect(ctx)
 		}
 		if err == nil || errors.Is(err, ErrMismatch) {
 			return err
 		}
-		if first == nil {
-			first = err
+		first = cmp.Or(first, err)
+	}
+	if other != "" {
+		if first = s.moveTo(ctx, other); first == nil || errors.Is(first, ErrMismatch) {
+			return first
 		}
 	}
 	return &Waiting{fmt.Sprintf("the node of %s at %s (%v)", s.charter.Founder, s.charter.Address,
@@ -165,7 +186,7 @@ func (s *session) readOrDisconnect(ctx context.Context) error {
 	switch {
 	case err != nil, s.isOpen():
 	case s.signed == 0:
-		err = errors.New("it has no ledger yet")
+		err = errNoLedger
 	case keyID(s.client.ServiceCert()) == s.pinned:
 	default:
 		err = errors.New("it is of another service")
@@ -208,6 +229,9 @@ func (s *session) open(ctx context.Context) error {
 	}
 	if missing := s.missing(); missing != "" {
 		return &Waiting{missing}
+	}
+	if err := s.pledgeVote(ctx); err != nil {
+		return err
 	}
 	if len(s.proposals) == 0 {
 		p, err := s.client.Propose(ctx, s.Member, s.opening)

@@ -6,11 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"concordat/ledger/keys"
 	"concordat/node/attest/platform"
 	"concordat/node/client/profile"
 	"concordat/node/config"
 	"concordat/node/tools/founding"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 func TestNamesThatKubernetesWouldRefuse(t *testing.T) {
@@ -111,4 +113,15 @@ func TestAFollowerKeepsWhatItHasLearntAndTakesANewKey(t *testing.T) {
 	fixture.Equal(t, string(fixture.File(t, v.path("ca_cert.pem"))), "kept current")
 	fixture.Equal(t, string(fixture.File(t, v.path("follower_privk.pem"))), "new")
 	fixture.Equal(t, v.has("follower_privk.pem.new"), false)
+}
+
+func TestANodeTakesOnlyANewerServiceFromTheSecret(t *testing.T) {
+	v, part := Volume(t.TempDir()), nodePart()
+	first := pki.Service(t, keys.ValidForDays(time.Now().Add(-time.Hour), 1)).PEM
+	second := pki.Service(t, keys.ValidForDays(time.Now(), 1)).PEM
+	for _, step := range [][2][]byte{{first, first}, {second, second}, {first, second}} {
+		part[founding.NodeTrustFile] = step[0]
+		fixture.Must(v.FillNode(part, nil))(t)
+		fixture.Equal(t, string(fixture.File(t, v.path(founding.NodeTrustFile))), string(step[1]))
+	}
 }

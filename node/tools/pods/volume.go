@@ -5,6 +5,7 @@ package pods
 
 import (
 	"bytes"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ import (
 	"concordat/node/config"
 	"concordat/node/tools/followerkeys"
 	"concordat/node/tools/founding"
+	"concordat/node/tools/pledge"
 )
 
 // Volume is the path of a pod's folder, which has the layout of an organisation's.
@@ -75,10 +77,18 @@ func (v Volume) FillNode(part founding.Files, overrides map[string]any) (*config
 	files[instruction] = boot.Instruction{Task: boot.NoTask}.Encode()
 	trusted, _ := keys.ParseCertsPEM(files[founding.NodeTrustFile]) // a founder has none at first
 	return c, v.write(files, func(name string) bool {
-		// No follower runs beside this node, so only the Secret brings it a new authority.
 		return name == instruction || name == founding.SeatHintsFile ||
-			name == founding.NodeTrustFile && !slices.ContainsFunc(trusted, keys.IsAuthority)
+			name == founding.NodeTrustFile && !slices.ContainsFunc(trusted, v.replacesTrusted)
 	})
+}
+
+// replacesTrusted reports whether the node takes a certificate of the Secret. No follower runs
+// beside it, so only the Secret brings it a new authority, or the founder's next attempt.
+func (v Volume) replacesTrusted(cert *x509.Certificate) bool {
+	text, _ := textfile.ReadBounded(v.path(founding.NodeTrustFile), textfile.MaxTextSize)
+	own, err := keys.ParseCertPEM(text)
+	return keys.IsAuthority(cert) ||
+		err == nil && !keys.IsAuthority(own) && cert.NotBefore.After(own.NotBefore)
 }
 
 func isOfNode(name string) bool { return strings.HasPrefix(name, founding.NodeDir+"/") }
@@ -124,6 +134,7 @@ func (v Volume) FillProfile(part founding.Files) error {
 	}
 	err := v.write(files, func(name string) bool {
 		return name == founding.AuthorityFile || name == founding.PinFile ||
+			name == pledge.FileName ||
 			name == profile.FolderFile && p.Invitation != "" // the volume's may have seen the opening
 	})
 	if err != nil {

@@ -53,6 +53,11 @@ func exists(path string) bool {
 // checkOpen asks each node, trusting only that organisation's ca_cert.pem.
 func checkOpen(t *testing.T, list []*orgs.Org, recoveries uint64) {
 	t.Helper()
+	checkOpenAmong(t, 3, list, recoveries)
+}
+
+func checkOpenAmong(t *testing.T, founders int, list []*orgs.Org, recoveries uint64) {
+	t.Helper()
 	for _, o := range list {
 		c := o.Client()
 		service.RetryUntil(t, "the node of "+o.Name+" is open", func() error {
@@ -65,7 +70,7 @@ func checkOpen(t *testing.T, list []*orgs.Org, recoveries uint64) {
 		p := fixture.Must(profile.Read(o.Path(profile.FolderFile)))(t)
 		fixture.Equal(t, p.Invitation, "")
 		fixture.Equal(t, p.ServiceCert, o.Path("ca_cert.pem"))
-		fixture.Equal(t, len(p.URLs), 3)
+		fixture.Equal(t, len(p.URLs), founders)
 	}
 }
 
@@ -148,7 +153,7 @@ func TestAnotherOrder(t *testing.T) {
 	bob.StartNode()
 	carol.Run(joinLine(carol)).Exits(0).Prints("your follower votes")
 	carol.Run(joinLine(carol)).Exits(0)
-	founder.WaitOutput("and the node of carol")
+	founder.WaitOutput("waiting for the node of carol")
 	carol.StartNode()
 	fixture.Equal(t, founder.WaitExit(), 0)
 	fixture.Equal(t, early.WaitExit(), 0)

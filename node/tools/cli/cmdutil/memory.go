@@ -17,6 +17,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/client/profile"
 	"concordat/node/tools/follow"
+	"concordat/node/tools/pledge"
 )
 
 // MemoryFlags names what a member's follower remembers, and the risks that the member accepts.
@@ -97,7 +98,11 @@ func (m *MemoryFlags) NewGuard(a *App, c *client.Client, member string) (*follow
 	}
 	g.Accept.Loss, g.Accept.Code = from, true
 	if m.cmd != nil { // a command without the flags sends nothing
-		g.KnownURLs = commandLine{a, m.cmd}.listKnownURLs()
+		line := commandLine{a, m.cmd}
+		g.KnownURLs = line.listKnownURLs()
+		if p := line.nearestProfile(); p != nil && p.Invitation != "" {
+			g.Founding = pledge.Folder(filepath.Dir(p.Invitation))
+		}
 	}
 	return g, nil
 }

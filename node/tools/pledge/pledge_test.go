@@ -1,0 +1,27 @@
+package pledge
+
+import (
+	"testing"
+
+	"concordat/tests/fixture"
+)
+
+func TestAMemberMovesOnlyForwardAndOnlyBeforeItsVote(t *testing.T) {
+	f, ctx := Folder(t.TempDir()), t.Context()
+	fixture.Check(t, f.Join(ctx, "first", 0))
+	fixture.Fails(t, f.Move(ctx, "twin", 0), ErrNotLater)
+	fixture.Check(t, f.Move(ctx, "third", 2))
+	fixture.Fails(t, f.Move(ctx, "second", 1), ErrNotLater)
+	fixture.Fails(t, f.Vote(ctx, "first"), ErrLeft)
+
+	fixture.Check(t, f.Vote(ctx, "third"))
+	fixture.Check(t, f.Join(ctx, "third", 2)) // as another process may
+	fixture.Check(t, f.Move(ctx, "third", 2))
+	fixture.Fails(t, f.Move(ctx, "fourth", 3), ErrVoted)
+}
+
+func TestAFolderOfAnEarlierReleaseVotesButDoesNotMove(t *testing.T) {
+	f := Folder(t.TempDir())
+	fixture.Check(t, f.Vote(t.Context(), "first"))
+	fixture.Fails(t, f.Move(t.Context(), "second", 1), ErrNotLater)
+}

@@ -1,0 +1,124 @@
+//go:build integration
+
+package founding
+
+import (
+	"fmt"
+	"testing"
+
+	"concordat/node/client"
+	"concordat/tests/e2e/founding/orgs"
+	"concordat/tests/fixture"
+	"concordat/tests/service"
+)
+
+// awaitSeat waits until a node is part of the service that its organisation has verified, and that
+// is another one than before. It returns the certificate of that service.
+func awaitSeat(t *testing.T, o *orgs.Org, before string) (cert string) {
+	t.Helper()
+	service.Wait(t, "the node of "+o.Name+" has a seat", func() bool {
+		if !exists(o.Path("service_cert.pem")) {
+			return false
+		}
+		cert = string(fixture.File(t, o.Path("service_cert.pem")))
+		options := client.Options{URL: "https://" + o.Address, ServiceCert: []byte(cert)}
+		c := fixture.Must(client.New(options))(t)
+		defer c.Close()
+		var node struct{ State string }
+		return cert != before && c.GetJSON(t.Context(), "/node/state", &node) == nil &&
+			node.State == "PartOfNetwork"
+	})
+	return cert
+}
+
+func TestAFoundingSurvivesRestarts(t *testing.T) {
+	t.Parallel()
+	list := initMembers(t, "alice", "bob", "carol")
+	alice, bob, carol := list[0], list[1], list[2]
+	alice.Run(foundLine(alice)).Exits(0)
+	alice.Boot()
+	cert := awaitSeat(t, alice, "")
+	bob.Run(joinLine(bob)).Exits(0)
+	carol.Run(joinLine(carol)).Exits(0) // she sleeps through all attempts but the last
+
+	alice.Node.Kill()
+	alice.StartNode()
+	bob.Boot()
+	cert = awaitSeat(t, bob, cert)
+
+	bob.Node.Kill() // one of two voters
+	bob.StartNode()
+	cert = awaitSeat(t, bob, cert)
+
+	for _, o := range list[:2] {
+		o.Follower.Kill()
+		o.Node.Kill()
+	}
+	bob.Boot()
+	alice.Boot()
+	awaitSeat(t, bob, cert)
+
+	carol.Boot()
+	for _, o := range list {
+		o.WaitFollowing()
+	}
+	checkOpen(t, list, 0)
+
+	// No file of an earlier attempt gets in the way of a recovery, or raises an alert.
+	orgs.CutPower(list)
+	for _, o := range list {
+		o.Boot()
+	}
+	checkOpen(t, list, 1)
+	for _, o := range list {
+		o.WaitFollowing()
+	}
+}
+
+func TestAMemberWhoHasVotedFollowsNoOtherAttempt(t *testing.T) {
+	t.Parallel()
+	list := initMembers(t, "alice", "bob", "carol")
+	alice, bob := list[0], list[1]
+	alice.Run(foundLine(alice)).Exits(0)
+	alice.Boot()
+	cert := awaitSeat(t, alice, "")
+	bob.Run(joinLine(bob)).Exits(0)
+	bob.Run("concordat keygen --name dave").Exits(0)
+	bob.Run("concordat gov new set_user --cert dave_cert.pem --vote --url https://" + alice.Address).
+		Exits(0)
+
+	alice.Node.Kill()
+	alice.StartNode()
+	awaitSeat(t, alice, cert)
+	bob.Run(joinLine(bob)).Exits(exitRefused).PrintsStderr("you have voted in the earlier attempt")
+	for _, name := range []string{"service_cert.pem", "node/service_cert.pem"} {
+		fixture.Equal(t, string(fixture.File(t, bob.Path(name))), cert, name)
+	}
+}
+
+func TestAFoundingSurvivesAPowerCutBeforeTheVotes(t *testing.T) {
+	t.Parallel()
+	for _, size := range []int{1, 2, 5} {
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			list := initMembers(t, []string{"alice", "bob", "carol", "dave", "erin"}[:size]...)
+			list[0].Run(foundLine(list[0])).Exits(0)
+			list[0].StartNode()
+			for i, o := range list {
+				if o.Run(joinLine(o)).Exits(0); i > 0 {
+					o.StartNode()
+				}
+				awaitSeat(t, o, "")
+			}
+			for _, o := range list {
+				o.Node.Kill()
+			}
+			for _, o := range list {
+				o.Boot()
+			}
+			for _, o := range list {
+				o.WaitFollowing()
+			}
+			checkOpenAmong(t, size, list, 0)
+		})
+	}
+}
