@@ -33,6 +33,7 @@ type appendFlow struct {
 	recentBytes int
 	// The commit index that the peer can learn from the appends so far, and the tick of the last.
 	sentCommit, sentAt uint64
+	share              linkShare
 }
 
 type sentAppend struct {
@@ -101,7 +102,8 @@ func (c *Core) sendEmptyAppend(peer uint64, f *appendFlow, atLeast uint64) {
 // releaseAppends sends held appends while the window has room. So an append that is larger than
 // the window leaves too.
 func (c *Core) releaseAppends(f *appendFlow) {
-	for len(f.held) > 0 && f.unackedBytes < c.cfg.MinWindow+f.recentBytes {
+	for len(f.held) > 0 && f.unackedBytes < c.cfg.MinWindow+f.recentBytes &&
+		f.share.allowsAppend() {
 		m, bytes := f.held[0], 0
 		if hasStub(m) {
 			c.requestRead(f)
@@ -113,6 +115,7 @@ func (c *Core) releaseAppends(f *appendFlow) {
 		}
 		f.sent, f.unackedBytes = lastIndexOf(m), f.unackedBytes+bytes
 		f.unacked = append(f.unacked, sentAppend{f.sent, bytes})
+		f.share.credit -= bytes
 		c.emitAppend(f, m)
 	}
 }
@@ -166,6 +169,7 @@ func (f *appendFlow) acknowledge(index uint64) {
 	for len(f.unacked) > 0 && f.unacked[0].last <= index {
 		f.unackedBytes -= f.unacked[0].bytes
 		f.recentBytes += f.unacked[0].bytes
+		f.share.acked += f.unacked[0].bytes
 		f.unacked = f.unacked[1:]
 	}
 	for len(f.held) > 0 && lastIndexOf(f.held[0]) <= index {
@@ -186,5 +190,8 @@ func (c *Core) tickFlows() {
 		if !c.group.Has(peer) {
 			delete(c.flows, peer)
 		}
+	}
+	if c.leadTerm != 0 {
+		c.tickSharing()
 	}
 }

@@ -36,6 +36,7 @@ type leadState struct {
 	// and 0 while it does not. The leader steps down at stepDownAt, by the health clock.
 	givingWayFor health.Part
 	stepDownAt   time.Duration
+	sharing      linkSharing // of share.go
 }
 
 // SetStandby says whether the operator keeps this node from leading.

@@ -1,0 +1,133 @@
+package core
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"concordat/tests/fixture"
+)
+
+const (
+	floodTicks, floodElectionTicks = 240, 24
+	// appendsPerTick is what the leader's link carries. Each append has one write.
+	appendsPerTick = 4
+)
+
+// flood is a leader whose writers keep two ticks of its link waiting for a commit.
+type flood struct {
+	*network
+	// next says to which peers the link tries to send its nth append, in that order.
+	next func(nth int) []uint64
+	// queues have the appends that wait for the link, by peer.
+	queues map[uint64][]*Message
+	// commits has the leader's commit index after each tick.
+	commits []uint64
+}
+
+func runFlood(t *testing.T, next func(nth int) []uint64) *flood {
+	f := &flood{next: next, queues: map[uint64][]*Message{}}
+	f.network = nodesAfterFirstWrite(t, 3, func(c *Config) { c.ElectionTick = floodElectionTicks })
+	leader := f.nodes[1]
+	for tick := range floodTicks {
+		for range 2*appendsPerTick - int(leader.core.log.lastIndex()-leader.core.commitIndex) {
+			fixture.Must(leader.submit("m", "k", strings.Repeat("x", 100), Request{}))(t)
+			leader.core.closeIfNonEmpty()
+			leader.core.processReady()
+			f.exchange()
+		}
+		for slot := range appendsPerTick {
+			f.sendOne(tick*appendsPerTick + slot)
+			f.exchange()
+		}
+		leader.now += 1e8
+		leader.core.Tick(leader.now)
+		f.exchange()
+		f.commits = append(f.commits, leader.core.commitIndex)
+	}
+	f.check()
+	return f
+}
+
+// exchange delivers all messages but appends with entries, and those behind them.
+func (f *flood) exchange() {
+	for isBusy := true; isBusy; {
+		isBusy = false
+		for _, id := range f.ids() {
+			m := f.nodes[id]
+			for m.takeEffects(); m.work(); {
+			}
+			for _, message := range m.sent {
+				if to := message.GetTo(); message.GetType() == raftpb.MsgApp {
+					f.queues[to] = append(f.queues[to], message)
+				} else {
+					f.deliverCopy(f.nodes[to], message)
+				}
+				isBusy = true
+			}
+			m.sent = nil
+			for len(f.queues[id]) > 0 && len(f.queues[id][0].GetEntries()) == 0 {
+				f.deliverFirst(id)
+				isBusy = true
+			}
+		}
+	}
+}
+
+func (f *flood) deliverFirst(peer uint64) {
+	f.deliverCopy(f.nodes[peer], f.queues[peer][0])
+	f.queues[peer] = f.queues[peer][1:]
+}
+
+func (f *flood) sendOne(nth int) {
+	for _, peer := range f.next(nth) {
+		if len(f.queues[peer]) > 0 {
+			f.deliverFirst(peer)
+			return
+		}
+	}
+}
+
+// lagTicks returns for how long the leader has had commits that node 3 lacks.
+func (f *flood) lagTicks() (ticks int) {
+	for _, commit := range f.commits {
+		if commit > f.nodes[3].core.log.lastIndex() {
+			ticks++
+		}
+	}
+	return ticks
+}
+
+func TestAPeerThatGetsLessOfTheLeadersLinkKeepsUp(t *testing.T) {
+	for _, tenths := range []int{4, 3, 1} {
+		t.Run(fmt.Sprint(tenths, " tenths"), func(t *testing.T) {
+			f := runFlood(t, func(nth int) []uint64 {
+				if nth*tenths%10 < tenths {
+					return []uint64{3, 2}
+				}
+				return []uint64{2, 3}
+			})
+			lag, commits := f.lagTicks(), f.commits[floodTicks-1]
+			t.Log(lag, "ticks behind after", commits, "commits")
+			fixture.Equal(t, lag <= 3*floodElectionTicks/2, true)
+			fixture.Equal(t, commits >= floodTicks*appendsPerTick/2*9/10, true, "the link is used")
+		})
+	}
+}
+
+func TestAPeerWithASlowLinkOfItsOwnSlowsNoOther(t *testing.T) {
+	// Ten appends go to node 2, and the eleventh to node 3 if that is on.
+	countCommits := func(eleventh ...uint64) uint64 {
+		return runFlood(t, func(nth int) []uint64 {
+			if nth%11 < 10 {
+				return []uint64{2}
+			}
+			return eleventh
+		}).commits[floodTicks-1]
+	}
+	slow, off := countCommits(3), countCommits()
+	t.Log(slow, "commits, and", off, "with that node off")
+	fixture.Equal(t, slow >= off*9/10, true)
+}
