@@ -71,7 +71,8 @@ func (a *autoStarter) prepareBoot() error {
 	if boot.Decide(&boot.View{Self: self}).Action != boot.Found {
 		return a.openState()
 	}
-	if err := (&genesisStarter{Node: a.Node, attempt: a.instruction.Attempt}).createService(); err != nil {
+	founder := &genesisStarter{Node: a.Node, attempt: a.instruction.Attempt}
+	if err := founder.createService(); err != nil {
 		return err
 	}
 	a.KeepCertificate(string(a.id.service.cert))
@@ -96,14 +97,7 @@ func (a *autoStarter) EndInstruction() {
 
 // InstructFounding implements boot.Node.
 func (a *autoStarter) InstructFounding(attempt uint64) error {
-	err := boot.Instruction{Task: boot.FoundTask, Attempt: attempt}.Write(a.instructionDir())
-	if err == nil {
-		err = os.Remove(a.opts.resolvePath(a.opts.Config.Command.ServiceCert))
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return chunk.OS.SyncDir(a.instructionDir())
+	return boot.Instruction{Task: boot.FoundTask, Attempt: attempt}.Write(a.instructionDir())
 }
 
 // RecoverService implements boot.Node.
@@ -139,13 +133,15 @@ func (a *autoStarter) hasFoundersConfig() bool {
 	return len(a.opts.Config.Command.Start.Members) > 0 && a.otherTarget() == ""
 }
 
-// mayFound reports whether nothing here shows that a service exists, or has existed.
+// mayFound reports whether nothing here shows that a service exists, or has existed beyond an
+// attempt that ended unopened.
 func (a *autoStarter) mayFound() bool {
 	c := &a.opts.Config.Command
 	_, errCert := os.Stat(a.opts.resolvePath(c.ServiceCert))
 	archives, err := chunk.OpenDir(chunk.ReadableArchives(a.opts.archiveDirs())...)
 	return a.instruction.AllowsFounding() && a.hasFoundersConfig() &&
-		errors.Is(errCert, fs.ErrNotExist) && a.opts.checkLedgerDirEmpty() == nil &&
+		(errors.Is(errCert, fs.ErrNotExist) || a.instruction.Attempt > 0) &&
+		a.opts.checkLedgerDirEmpty() == nil &&
 		err == nil && archives.Empty()
 }
 

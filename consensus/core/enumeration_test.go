@@ -60,7 +60,7 @@ func (s situation) String() string {
 
 func (s situation) works(id uint64) bool { return s.traits[id-1]&(withStalledPart|crashed) == 0 }
 
-// canWork reports whether a working node has links to a quorum of working ones that may vote for it.
+// canWork reports whether a working node reaches a quorum of working ones that may vote for it.
 func (s situation) canWork(mayVote func(voter, candidate uint64) bool) bool {
 	size := uint64(len(s.traits))
 	for id := uint64(1); id <= size; id++ {

@@ -157,7 +157,8 @@ func (c *Core) bestVoter(qualifies func(uint64, health.Report) bool) (best uint6
 	var bestKey []uint64
 	c.eachPeer(func(p PeerStatus, match uint64) {
 		r := c.reportOn(p.ID)
-		if !c.isAlive(p.ID) || !slices.Contains(c.voters, p.ID) || !qualifies(p.ID, r) || match == 0 {
+		if !c.isAlive(p.ID) || !slices.Contains(c.voters, p.ID) || match == 0 ||
+			!qualifies(p.ID, r) {
 			return
 		}
 		key := []uint64{uint64(r.Rank()), 0, math.MaxUint64 - match, p.ID}
@@ -247,9 +248,9 @@ func (c *Core) outbidSuccessor(m *Message) {
 	}
 }
 
-// standInForShorterLog lets a node that waits for better ones stand at once if it has no leader, and
-// a node with a shorter log asks for its pre-vote. That node may be the only other one, and then
-// cannot win.
+// standInForShorterLog lets a node that waits for better ones stand at once if it has no leader,
+// and a node with a shorter log asks for its pre-vote. That node may be the only other one, and
+// then cannot win.
 func (c *Core) standInForShorterLog(m *Message) {
 	if m.GetType() != raftpb.MsgPreVote || c.health.own.Stall.Disables() ||
 		c.leader != raft.None || c.mayStand() {

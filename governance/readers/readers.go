@@ -52,15 +52,19 @@ func hasKeyOf(knownPEM string, cert *x509.Certificate) bool {
 	return err == nil && keys.CertKeyID(known) == keys.CertKeyID(cert)
 }
 
-// OrganisationOf is MemberOf that also knows the certificate of a member's operator.
+// OrganisationOf is MemberOf that also knows the certificate of a member's operator. That comes
+// first, since another member may have named its key for a follower.
 func OrganisationOf(tx *kv.Tx, cert *x509.Certificate) (found string) {
-	if found = MemberOf(tx, cert); found != "" || cert == nil {
-		return found
+	if cert == nil {
+		return ""
 	}
 	tables.Members.EachReadable(tx, func(member string, m tables.MemberInfo) {
 		if organisation.FromMember(member, m.MemberData).OperatorID == keys.CertID(cert.Raw) {
 			found = member
 		}
 	})
+	if found == "" {
+		return MemberOf(tx, cert)
+	}
 	return found
 }

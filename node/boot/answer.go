@@ -74,12 +74,16 @@ type Answer struct {
 	Floor Position `json:"floor,omitzero"`
 	// Sealed: its machine has sealed the newest secret of Position.
 	Sealed bool `json:"sealed,omitempty"`
+	// Unopened describes the ledger of a waiting node, if that shows no opening.
+	Unopened Unopened `json:"unopened,omitzero"`
 
 	// Service is the id of the key of the service that it joins or is part of. ServiceCert (PEM)
 	// and Recoveries are there once it is part of it.
 	Service     string `json:"service,omitempty"`
 	ServiceCert string `json:"service_certificate,omitempty"`
 	Recoveries  uint64 `json:"recovery_count"`
+	// Attempt is the row of tables.FoundingAttempt in that service.
+	Attempt uint64 `json:"founding_attempt,omitempty"`
 	// HasPrimary: it knows a primary with a working quorum.
 	HasPrimary bool `json:"has_primary"`
 	// Stuck: the folder of its ledger hangs, or it is among the causes why its primary lacks a
@@ -90,6 +94,12 @@ type Answer struct {
 	// HasQuorum: its successor has a quorum of seats.
 	HasQuorum bool   `json:"has_quorum"`
 	Offer     *Offer `json:"offer,omitempty"`
+}
+
+// Unopened is a ledger whose service has yet to open.
+type Unopened struct {
+	Service string `json:"service"` // the id of its key
+	Voters  int    `json:"voters"`
 }
 
 // Offer lets another node verify a successor. A node makes one only if it knows that its own code

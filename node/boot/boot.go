@@ -57,7 +57,7 @@ type Node interface {
 	RecoverService(ctx context.Context, previous *x509.Certificate) error
 	// EndInstruction leaves no task in the node's folder.
 	EndInstruction()
-	// InstructFounding leaves that task there, and no service's certificate.
+	// InstructFounding leaves that task there.
 	InstructFounding(attempt uint64) error
 }
 
@@ -113,7 +113,7 @@ func New(c Config) *Boot {
 	b := &Boot{cfg: c}
 	b.base.Store(&Self{
 		Answer:  Answer{Node: keys.NodeID(c.SPKI), Phase: Reading},
-		Address: answerAddress(c.Row), Refusal: c.Setback.Refusal,
+		Address: answerAddress(c.Row), Refusal: c.Setback.Refusal, IsFounder: c.IsFounder,
 	})
 	return b
 }
@@ -296,15 +296,14 @@ func (b *Boot) carryOut(ctx context.Context, d Decision) error {
 		if err != nil {
 			return err
 		}
-		if b.disk.isUnopened() && d.Target.Recoveries == 0 &&
-			d.Target.Service != b.disk.position.Service { // the founder has begun again
+		if b.disk.isUnopened() && d.Target.isOtherAttempt(b.disk.position.Service) {
 			if err := b.disk.discard(); err != nil {
 				return err
 			}
 		}
 		b.update(func(s *Self) {
 			s.Phase, s.Service, s.Target = Joining, d.Target.Service, d.Target.Address
-			s.Position, s.Floor = Position{}, Position{}
+			s.Position, s.Floor, s.Unopened = Position{}, Position{}, Unopened{}
 		})
 		b.cfg.Node.KeepCertificate(d.Target.ServiceCert)
 		return b.cfg.Node.JoinService(d.Target.Address, service)
@@ -387,7 +386,9 @@ func (b *Boot) surveyDisk(ctx context.Context) {
 			Generation: self.Ledger.Recoveries, Key: self.Ledger.Service,
 		}))
 	}
-	self.MayFoundAgain = b.cfg.IsFounder && d.isUnopened()
+	if d.isUnopened() {
+		self.Unopened = Unopened{d.position.Service, countVoting(self.Seats)}
+	}
 	self.ReadTime, self.MustRecover = time.Since(began), b.isDueForRecovery(d)
 	b.base.Store(&self)
 }

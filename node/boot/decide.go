@@ -127,8 +127,10 @@ func (v *View) isLiveService(s *Seen) bool {
 
 // mayJoinService keeps a wrong clock out, because any node may become the primary.
 func (v *View) mayJoinService(s *Seen) bool {
+	leavesOpened := !v.Self.Floor.IsZero() && s.Phase == Founded &&
+		s.isOtherAttempt(v.Self.Ledger.Service)
 	return s.Verified && s.isServing() && s.Recoveries >= v.Self.Ledger.Recoveries &&
-		!v.isAbsent(s)
+		!v.isAbsent(s) && !leavesOpened
 }
 
 // mayJoinSuccessor is what keeps each commit: no seat joins a successor that lacks a part of its

@@ -62,7 +62,8 @@ func readService(tx *kv.Tx, a *Answer) error {
 	a.Phase, a.ServiceCert = statusPhases[row.Status], row.Cert
 	a.Service, a.Recoveries = service.Key, service.Generation
 	if !a.isSuccessor() {
-		return nil
+		a.Attempt, _, err = tables.FoundingAttempt.Get(tx)
+		return err
 	}
 	previous, _, errPrevious := tables.PreviousIdentity.Get(tx)
 	created, errCreated := ledger.ParseTxID(row.CurrentServiceCreateTxID)

@@ -11,19 +11,30 @@ import (
 	"slices"
 
 	"concordat/governance/tables"
+	"concordat/ledger/base/textfile"
 	"concordat/ledger/chunk"
-	"concordat/node/transfer/catchup"
 )
 
 // mayFoundAgain reports whether the founder's unopened service has ended for good. Half of its
 // voters then wait, so the others have no quorum, and an opening would be on one of these disks.
+// The ledger here may be old, so the largest group that any of them knows counts.
 func (v *View) mayFoundAgain() bool {
-	showsOpening := func(s *Seen) bool {
-		return s.Phase == Open || s.isSuccessor() || !s.Floor.IsZero()
+	own := v.Self.Unopened
+	waiting, voters := map[string]bool{v.Self.Node: true}, own.Voters
+	for _, s := range v.Seen {
+		if s.Phase == Open || s.isSuccessor() || !s.Floor.IsZero() {
+			return false
+		}
+		if s.Phase == Waiting && s.Unopened.Service == own.Service {
+			waiting[s.Node], voters = true, max(voters, s.Unopened.Voters)
+		}
 	}
-	waits := func(s *Seen) bool { return s.Phase == Waiting }
-	return v.Self.MayFoundAgain && v.find(showsOpening) == nil &&
-		2*countVoting(v.missingSeats(waits)) <= countVoting(v.Self.Seats)
+	return v.Self.IsFounder && own.Service != "" && 2*len(waiting) >= voters
+}
+
+// isOtherAttempt reports whether a founder has begun this node's service again, after another one.
+func (a *Answer) isOtherAttempt(service string) bool {
+	return a.Attempt > 0 && a.Recoveries == 0 && a.Service != service
 }
 
 // isUnopened reports whether no file here shows more than a service that has yet to open.
@@ -46,13 +57,20 @@ func (b *Boot) prepareNextAttempt() error {
 	return b.disk.discard()
 }
 
-// discard deletes an unopened ledger. If it were only set aside, a later boot could take it for a
-// longer version of the next attempt's ledger.
+// discard empties the folder of an unopened ledger. If that were only set aside, a later boot could
+// take it for a longer version of the next attempt's ledger.
 func (d *Disk) discard() error {
 	dir := d.folders.Ledger
-	files, err := listFiles(dir)
-	err = errors.Join(err, os.RemoveAll(filepath.Join(dir, catchup.QuarantineDir)),
-		os.RemoveAll(d.folders.hintsPath()))
+	files, errFiles := listFiles(dir)
+	entries, err := os.ReadDir(dir)
+	err = errors.Join(err, errFiles)
+	for _, e := range entries {
+		path := filepath.Join(dir, e.Name())
+		isLedger := slices.ContainsFunc(files, func(f file) bool { return f.path == path })
+		if err == nil && !isLedger && !textfile.IsVolumeMetadata(e) {
+			err = os.RemoveAll(path)
+		}
+	}
 	for _, f := range slices.Backward(files) { // the last one first, so that there is no gap
 		if err == nil {
 			err = os.Remove(f.path)

@@ -34,8 +34,8 @@ type Self struct {
 	// MayFound: it has no ledger and no service certificate, but founding members, and no target
 	// but itself, and its instruction does not forbid it.
 	MayFound bool
-	// MayFoundAgain: it is the founder's node, and its ledger has not opened.
-	MayFoundAgain bool
+	// IsFounder: `init service` has written its folder.
+	IsFounder bool
 	// MustRecover: it has the instruction to recover the service of its ledger, and that recovery
 	// has not opened.
 	MustRecover bool

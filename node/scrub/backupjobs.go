@@ -1,7 +1,6 @@
 package scrub
 
 import (
-	"cmp"
 	"context"
 	"slices"
 )
@@ -48,7 +47,7 @@ func leastNeeded(jobs []BackupJob) BackupJob {
 		}
 		return 2 * count[job.MemberID]
 	}
-	return slices.MaxFunc(jobs, func(x, y BackupJob) int { return cmp.Compare(weight(x), weight(y)) })
+	return slices.MaxFunc(jobs, func(x, y BackupJob) int { return weight(x) - weight(y) })
 }
 
 // Jobs returns those that have reported to this process.

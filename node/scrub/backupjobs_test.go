@@ -26,8 +26,10 @@ func TestAMemberPushesOutOnlyItsOwnBackupJobs(t *testing.T) {
 
 func TestEachBackupJobIsDatedUntilItsMemberLeaves(t *testing.T) {
 	b := Backup{
-		IsMember:    func(id string) bool { return id != "former" },
-		CommittedAt: func(_ context.Context, s ledger.Seqno) (uint64, error) { return 100 * s, nil },
+		IsMember: func(id string) bool { return id != "former" },
+		CommittedAt: func(_ context.Context, s ledger.Seqno) (uint64, error) {
+			return 100 * s, nil
+		},
 	}
 	b.ObserveJob(BackupJob{MemberID: "alice", Label: "tape", BackupEnd: BackupEnd{Last: 4}})
 	b.ObserveJob(BackupJob{MemberID: "former", Label: "tape", BackupEnd: BackupEnd{Last: 5}})

@@ -52,7 +52,6 @@ concordat image disk data.img --size 1GB --ntp 10.0.2.2:%d`,
 		t.Error("the node ran before the clock was set")
 	}
 
-	// The second of two founders' nodes gets its vote once both members are active.
 	shell(`cd alice; concordat join service.invitation`).exits(t, 0)
 	second := shell(`cd bob
 concordat join ../alice/service.invitation --yes --address $bob --peer-address $gateway --bind 127.0.0.1

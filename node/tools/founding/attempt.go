@@ -28,44 +28,63 @@ func (s *session) checkOrigin(ctx context.Context) error {
 	return err
 }
 
-// moveTo verifies the service at an address as a first `join` does, and goes on there if the
-// member's pledge allows that.
-func (s *session) moveTo(ctx context.Context, address string) error {
-	next := &session{Actor: s.Actor, reader: newReader(s.charter, s.Actor, ""), folder: s.folder}
+// verifyOther verifies the service at an address as a first `join` does.
+func (s *session) verifyOther(ctx context.Context, address string) (*session, error) {
+	next := &session{
+		Actor: s.Actor, reader: newReader(s.charter, s.Actor, ""),
+		folder: s.folder, invitation: s.invitation, known: s.known, isPinStored: true,
+	}
 	err := next.connect(ctx, address)
 	if err == nil {
 		err = next.readOrDisconnect(ctx)
 	}
-	if err != nil {
+	return next, err
+}
+
+// moveTo goes on in another session, if the member's pledge allows that.
+func (s *session) moveTo(ctx context.Context, next *session) error {
+	if err := s.folder.moveTo(ctx, next); err != nil {
 		return err
 	}
-	if err = s.folder.moveTo(ctx, next); err != nil {
-		next.close()
-		return err
-	}
-	next.known, next.isPinStored = s.known, true
 	*s = *next
-	s.Say("the founder's node has begun again, and the new service is that of the invitation too")
+	next.client = nil // which s has now
+	s.Say("the founder's node has begun again: your folder now trusts the service " + s.pinned)
 	return nil
+}
+
+// explainPledge makes a refusal of package pledge a mismatch, with its remedy.
+func explainPledge(err error) error {
+	switch {
+	case errors.Is(err, pledge.ErrNotLater):
+		return errOtherService
+	case errors.Is(err, pledge.ErrVoted):
+		return fmt.Errorf("%w: %w. Start all nodes, and ask all members; only if none has seen it open, remove %s/, %s and %s, and found again",
+			ErrMismatch, err, NodeDir, serviceCertFile, pledge.FileName)
+	}
+	return err
 }
 
 // moveTo writes the pin last, so that an interrupted move is repeated.
 func (f *Folder) moveTo(ctx context.Context, s *session) error {
-	switch err := pledge.Folder(f.dir).Move(ctx, s.pinned, s.attempt); {
-	case errors.Is(err, pledge.ErrNotLater):
-		return errOtherService
-	case errors.Is(err, pledge.ErrVoted):
-		return fmt.Errorf("%w: the founder has begun again, but %w. Start all nodes; if none has an open service, found it with a new invitation", ErrMismatch, err)
-	case err != nil:
-		return err
+	if err := pledge.Folder(f.dir).Move(ctx, s.pinned, s.attempt, s.isOpen()); err != nil {
+		return explainPledge(err)
 	}
 	// The founder's node keeps its own file current.
 	if f.exists(NodeTrustFile) && s.charter.Founder != f.Card.Name {
-		if err := f.replaceFile(NodeTrustFile, []byte(cmp.Or(s.authority, s.serviceCert))); err != nil {
+		trusted := cmp.Or(s.authority, s.serviceCert)
+		if err := f.replaceFile(NodeTrustFile, []byte(trusted)); err != nil {
 			return err
 		}
 	}
 	return f.replaceFile(serviceCertFile, []byte(s.serviceCert))
+}
+
+// pledgeJoin comes before the folder gets any file that names its first service.
+func (s *session) pledgeJoin(ctx context.Context) error {
+	if s.isPinStored {
+		return nil
+	}
+	return explainPledge(pledge.Folder(s.folder.dir).Join(ctx, s.invitation, s.pinned, s.attempt))
 }
 
 // pledgeVote comes before the member signs for the opening.

@@ -20,7 +20,6 @@ import (
 	"concordat/node/client"
 	"concordat/node/client/profile"
 	"concordat/node/tools/ownnode"
-	"concordat/node/tools/pledge"
 )
 
 // Names in an organisation's folder.
@@ -256,7 +255,7 @@ func (f *Folder) pin(ctx context.Context, s *session) error {
 	if err := f.endFounding(); err != nil || s.isPinStored {
 		return err
 	}
-	if err := pledge.Folder(f.dir).Join(ctx, s.pinned, s.attempt); err != nil {
+	if err := s.pledgeJoin(ctx); err != nil {
 		return err
 	}
 	s.isPinStored = true

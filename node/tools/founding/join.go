@@ -94,7 +94,7 @@ func (f *Folder) Join(ctx context.Context, inv *Invitation, at *Addresses, a Act
 		return err
 	}
 	defer s.close()
-	if err := s.poll(ctx, timeout, func(context.Context) error { return nil }); err != nil {
+	if err := s.poll(ctx, timeout, s.pledgeJoin); err != nil {
 		return err
 	}
 	if !f.HasAccepted(inv) {
@@ -268,13 +268,13 @@ func (f *Folder) newSession(inv *Invitation, a Actor) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
-	known := []string{"https://" + inv.Address}
+	var known []string
 	if pinned != "" {
-		known = append(known, f.Profile.URLs...)
+		known = f.Profile.URLs
 	}
 	s := &session{
 		Actor: a, reader: newReader(&inv.Charter, a, pinned), known: known,
-		folder: f, isPinStored: pinned != "",
+		folder: f, invitation: inv.Fingerprint(), isPinStored: pinned != "",
 	}
 	if f.mustHandOver(inv) {
 		s.instructedDir = f.path(NodeDir)

@@ -50,10 +50,11 @@ var errNoLedger = errors.New("it has no ledger yet")
 type session struct {
 	Actor
 	*reader
-	folder *Folder
+	folder     *Folder
+	invitation string // its fingerprint
 	// isPinStored is false until the folder has the certificate of the pinned service.
 	isPinStored bool
-	known       []string // addresses of nodes, apart from those in the ledger
+	known       []string // addresses of nodes, apart from the founder's and those in the ledger
 	// instructedDir is the node's folder while that has an instruction for the founder's pod.
 	instructedDir string
 
@@ -114,21 +115,22 @@ func (s *session) refresh(ctx context.Context) error {
 	return s.findService(ctx)
 }
 
-// findService asks each known node for the pinned service. Only if none has that, it tries another.
+// findService asks each known node for the pinned service. It takes a service with another origin
+// only if that has opened, or if no node has the pinned one. So it asks the founder's node last.
 func (s *session) findService(ctx context.Context) error {
-	var first error
-	other := "" // the address of a node whose ledger has another origin
-	urls := slices.Concat(s.known, s.urls())
-	for i, address := range urls {
-		if slices.Index(urls, address) < i {
-			continue
-		}
+	var failure, atOther error
+	var other *session
+	for _, address := range s.listAddresses() {
 		err := s.connect(ctx, address)
 		if err == nil {
 			err = s.checkOrigin(ctx)
 		}
 		if errors.Is(err, errOtherService) {
-			other = cmp.Or(other, address)
+			other, atOther = s.verifyOther(ctx, address)
+			defer other.close()
+			if atOther == nil && other.isOpen() {
+				break
+			}
 			continue
 		}
 		if err == nil {
@@ -137,15 +139,25 @@ func (s *session) findService(ctx context.Context) error {
 		if err == nil || errors.Is(err, ErrMismatch) {
 			return err
 		}
-		first = cmp.Or(first, err)
+		failure = err
 	}
-	if other != "" {
-		if first = s.moveTo(ctx, other); first == nil || errors.Is(first, ErrMismatch) {
-			return first
-		}
+	if other != nil && atOther == nil {
+		return s.moveTo(ctx, other)
+	} else if errors.Is(atOther, ErrMismatch) {
+		return atOther
 	}
 	return &Waiting{fmt.Sprintf("the node of %s at %s (%v)", s.charter.Founder, s.charter.Address,
-		innermost(first))}
+		innermost(cmp.Or(atOther, failure)))}
+}
+
+func (s *session) listAddresses() (list []string) {
+	founder := "https://" + s.charter.Address
+	for _, address := range slices.Concat(s.known, s.urls()) {
+		if address != founder && !slices.Contains(list, address) {
+			list = append(list, address)
+		}
+	}
+	return append(list, founder)
 }
 
 func innermost(err error) error {

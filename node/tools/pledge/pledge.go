@@ -2,8 +2,8 @@
 //
 // A founder whose service ends before the opening begins again, in an attempt with a higher number.
 // A member moves only to a higher attempt, and never after it has proposed or voted. Followers vote
-// only where all members are active, so two attempts cannot both get an honest vote: whoever voted
-// in the lower one is not active in the higher.
+// only where all members are active, so two attempts cannot both get an honest vote: a member who
+// voted in the lower one is not active in the higher.
 package pledge
 
 import (
@@ -28,7 +28,7 @@ const FileName = "founding.json"
 
 // The refusals.
 var (
-	ErrVoted    = errors.New("you have voted in the earlier attempt, which may have opened")
+	ErrVoted    = errors.New("you have voted in an earlier service of this invitation, which may have opened")
 	ErrNotLater = errors.New("it is no later attempt of that founding")
 	ErrLeft     = errors.New("the founder has begun again, and you have joined the new service")
 )
@@ -36,35 +36,41 @@ var (
 // record is the attempt in which a member takes part. A folder that an earlier release has joined
 // has none, and so stays with its service.
 type record struct {
-	Service  string `json:"service"` // the id of its key
-	Attempt  uint64 `json:"attempt"`
-	HasVoted bool   `json:"has_voted"`
+	Invitation string `json:"invitation"` // its fingerprint
+	Service    string `json:"service"`    // the id of its key
+	Attempt    uint64 `json:"attempt"`
+	HasVoted   bool   `json:"has_voted"`
 }
 
 // Folder is the path of an organisation's folder.
 type Folder string
 
-// Join records the first service that a member has verified.
-func (f Folder) Join(ctx context.Context, service string, attempt uint64) error {
+// Join records the service that a member has verified while its folder had pinned none.
+func (f Folder) Join(ctx context.Context, invitation, service string, attempt uint64) error {
 	return f.update(ctx, func(r *record) error {
-		if r.Service != service {
-			*r = record{Service: service, Attempt: attempt}
+		switch {
+		case r.Service == service:
+		case r.HasVoted && r.Invitation == invitation:
+			return ErrVoted
+		default:
+			*r = record{Invitation: invitation, Service: service, Attempt: attempt}
 		}
 		return nil
 	})
 }
 
-// Move leaves the recorded service for another one. It may be repeated.
-func (f Folder) Move(ctx context.Context, service string, attempt uint64) error {
+// Move leaves the recorded service for another one. It may be repeated. A member who has been led
+// to a later attempt may go back to one that has opened after all.
+func (f Folder) Move(ctx context.Context, service string, attempt uint64, isOpen bool) error {
 	return f.update(ctx, func(r *record) error {
 		switch {
 		case r.Service == service:
-		case r.Service == "" || attempt <= r.Attempt:
-			return ErrNotLater
 		case r.HasVoted:
 			return ErrVoted
+		case r.Service != "" && attempt > r.Attempt, isOpen && attempt < r.Attempt:
+			r.Service, r.Attempt = service, attempt
 		default:
-			*r = record{Service: service, Attempt: attempt}
+			return ErrNotLater
 		}
 		return nil
 	})

@@ -4,6 +4,7 @@ package founding
 
 import (
 	"fmt"
+	"os"
 	"testing"
 
 	"concordat/node/client"
@@ -42,6 +43,7 @@ func TestAFoundingSurvivesRestarts(t *testing.T) {
 	carol.Run(joinLine(carol)).Exits(0) // she sleeps through all attempts but the last
 
 	alice.Node.Kill()
+	fixture.Check(t, os.Mkdir(alice.Path("node/ledger/prefetched"), 0o755)) // as a join leaves it
 	alice.StartNode()
 	bob.Boot()
 	cert = awaitSeat(t, bob, cert)
@@ -90,10 +92,13 @@ func TestAMemberWhoHasVotedFollowsNoOtherAttempt(t *testing.T) {
 	alice.Node.Kill()
 	alice.StartNode()
 	awaitSeat(t, alice, cert)
-	bob.Run(joinLine(bob)).Exits(exitRefused).PrintsStderr("you have voted in the earlier attempt")
+	bob.Run(joinLine(bob)).Exits(exitRefused).PrintsStderr("you have voted in an earlier service")
 	for _, name := range []string{"service_cert.pem", "node/service_cert.pem"} {
 		fixture.Equal(t, string(fixture.File(t, bob.Path(name))), cert, name)
+		fixture.Check(t, os.Remove(bob.Path(name)))
 	}
+	bob.Run(joinLine(bob)).Exits(exitRefused).PrintsStderr("you have voted in an earlier service")
+	fixture.Equal(t, exists(bob.Path("node/service_cert.pem")), false)
 }
 
 func TestAFoundingSurvivesAPowerCutBeforeTheVotes(t *testing.T) {

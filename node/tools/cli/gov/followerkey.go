@@ -143,8 +143,8 @@ func (f *followerKeyFlags) nextCert(now *witness.FollowerKeyStatus, args []strin
 	return string(keys.CertPEM(cert.Raw)), nil
 }
 
-// AnyPrivateKey matches what --follower-key may name, as far as a look at the file can tell. Only the
-// ledger tells a follower's key from other keys, so the command checks again.
+// AnyPrivateKey matches what --follower-key may name, as far as a look at the file can tell. Only
+// the ledger tells a follower's key from other keys, so the command checks again.
 const AnyPrivateKey = `PRIVATE KEY-----`
 
 // checkKeyFile refuses to let a pending key take the place of a key with another purpose.
