@@ -115,7 +115,8 @@ func checkTableOfFiles(t *testing.T, root string) {
 	_, table, _ := strings.Cut(string(fixture.File(t, fixture.Root(t), "docs/OPERATE.md")),
 		"| back it up? |\n|---|---|---|\n")
 	table, _, _ = strings.Cut(table, "\n\n")
-	var listed, found []string
+	var listed []string
+	found := []string{"join_proposal.json"} // a joiner that gets its seat at once writes none
 	for row := range strings.Lines(table) {
 		listed = append(listed, regexp.MustCompile(`[\w.]+`).FindAllString(strings.Split(row, "|")[1], -1)...)
 	}

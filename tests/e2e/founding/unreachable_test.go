@@ -40,11 +40,12 @@ func TestAnUnreachableJoinerHurtsOnlyItself(t *testing.T) {
 	alice.Follower.WaitOutput("the node of bob (it is Pending")
 
 	carol.Run(joinLine(carol)).Exits(0)
-	carol.StartNode()
-	// As the second voter she would end the founding by a restart.
-	carol.Node.WaitOutput("the proposal to let this node in is written")
+	carol.Boot()
+	// She is the second voter, so her restart makes the founder's node begin again.
+	first := awaitSeat(t, carol, "")
 	carol.Node.Kill()
 	carol.StartNode()
+	awaitSeat(t, carol, first)
 
 	// Bob joins anew and errs again. Then he corrects the configuration, and keeps the folder.
 	bob.Node.Kill()
