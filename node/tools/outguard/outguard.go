@@ -71,7 +71,7 @@ func (o Output) findObstacle(others []Output, inputs []string) string {
 	}
 	for _, input := range inputs {
 		if isSame(o.Path, input) {
-			return "is a file that this command reads"
+			return "is a file that this command reads, and would replace"
 		}
 		if !isReplaceable && hasFile(input, info) {
 			return "belongs to the folder " + input + ", which this command reads"
