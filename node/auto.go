@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"concordat/governance"
 	"concordat/ledger/base/retry"
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
@@ -54,14 +55,20 @@ func (a *autoStarter) prepareBoot() error {
 		return err
 	}
 	c := a.opts.Config
+	folders := boot.Folders{
+		Ledger: a.opts.resolvePath(c.Ledger.Directory), Archives: a.opts.archiveDirs(),
+		Snapshots: a.opts.snapshotDirs(),
+	}
+	if a.instruction.Task == boot.FoundTask {
+		if err := folders.DiscardUnsigned(a.ctx); err != nil {
+			return fmt.Errorf("ledger.directory: %w", err)
+		}
+	}
 	a.boot = boot.New(boot.Config{
 		Node: a, Target: a.otherTarget(), Setback: a.opts.Setback, Instruction: a.instruction,
 		IsFounder: a.instruction.Task != boot.Unstated && a.hasFoundersConfig(),
-		Folders: boot.Folders{
-			Ledger: a.opts.resolvePath(c.Ledger.Directory), Archives: a.opts.archiveDirs(),
-			Snapshots: a.opts.snapshotDirs(),
-		},
-		Row: &row, SPKI: a.id.node.SPKI(), Evidence: a.id.evidence, Claims: a.id.claims,
+		Folders:   folders,
+		Row:       &row, SPKI: a.id.node.SPKI(), Evidence: a.id.evidence, Claims: a.id.claims,
 		Verifier: a.peerVerifiers, ElectionTimeout: c.Consensus.ElectionTimeout.Duration,
 		Now: a.opts.Now, Log: a.opts.Log,
 	})
@@ -71,9 +78,18 @@ func (a *autoStarter) prepareBoot() error {
 	if boot.Decide(&boot.View{Self: self}).Action != boot.Found {
 		return a.openState()
 	}
+	return a.foundService()
+}
+
+// foundService ends the instruction only once the ledger is signed and stored. Until then, the next
+// start founds in its place.
+func (a *autoStarter) foundService() error {
 	founder := &genesisStarter{Node: a.Node, attempt: a.instruction.Attempt}
 	if err := founder.createService(); err != nil {
 		return err
+	}
+	if err := a.currentReplica().WaitCommitted(a.ctx, governance.GenesisID); err != nil {
+		return fmt.Errorf("storing the genesis transaction: %w", err)
 	}
 	a.KeepCertificate(string(a.id.service.cert))
 	a.EndInstruction()

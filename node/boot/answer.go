@@ -100,6 +100,10 @@ type Answer struct {
 type Unopened struct {
 	Service string `json:"service"` // the id of its key
 	Voters  int    `json:"voters"`
+	// HasAllSeats: the node of each organisation has joined, so members may have voted.
+	HasAllSeats bool `json:"has_all_seats"`
+	// HasEnded: by the node's last poll, no other disk has the opening.
+	HasEnded bool `json:"has_ended"`
 }
 
 // Offer lets another node verify a successor. A node makes one only if it knows that its own code

@@ -194,7 +194,7 @@ func (b *Boot) Run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		b.update(func(s *Self) { s.Hears = v.Heard() })
+		b.update(func(s *Self) { v.Report(&s.Answer) })
 		timers.Advance(time.Now(), v)
 		if err := b.carryOut(ctx, Decide(v)); err != nil {
 			return err
@@ -297,7 +297,7 @@ func (b *Boot) carryOut(ctx context.Context, d Decision) error {
 			return err
 		}
 		if b.disk.isUnopened() && d.Target.isOtherAttempt(b.disk.position.Service) {
-			if err := b.disk.discard(); err != nil {
+			if err := b.cfg.Folders.discard(); err != nil {
 				return err
 			}
 		}
@@ -387,7 +387,7 @@ func (b *Boot) surveyDisk(ctx context.Context) {
 		}))
 	}
 	if d.isUnopened() {
-		self.Unopened = Unopened{d.position.Service, countVoting(self.Seats)}
+		self.SetUnopened(len(tables.ReadVacantSeats(tx)) == 0)
 	}
 	self.ReadTime, self.MustRecover = time.Since(began), b.isDueForRecovery(d)
 	b.base.Store(&self)
@@ -410,7 +410,6 @@ func (b *Boot) isDueForRecovery(d *Disk) bool {
 // ledgerObstacle says why a node takes no part in a successor, "" if it may.
 func (b *Boot) ledgerObstacle(d *Disk) string {
 	isAlone := errors.Is(d.err, errNoLedger) && b.cfg.Target == "" && len(b.addresses) == 0
-	isUnopened := d.err == nil && d.serviceRow().Status == tables.ServiceOpening
 	switch {
 	case d.err != nil && d.unusableSnapshot != "":
 		return fmt.Sprintf("it waits for an open service, because it cannot use %s, and its ledger does not replay (%v): start the other nodes, or bring those files from `concordat backup restore` and start this one again", d.unusableSnapshot, d.err)
@@ -421,9 +420,9 @@ func (b *Boot) ledgerObstacle(d *Disk) string {
 	case errors.Is(d.err, errNoLedger):
 		return fmt.Sprintf("it has no ledger, and waits for an open service at %s",
 			cmp.Or(b.cfg.Target, strings.Join(b.addresses, ", ")))
-	case isUnopened && b.cfg.IsFounder:
-		return "its service was never opened: it goes on with the other nodes, or founds the service again once half of them wait too: start them"
-	case isUnopened:
+	case d.isUnopened() && b.cfg.IsFounder:
+		return "its service was never opened: it goes on with the other nodes, or founds the service again once they wait too: start them"
+	case d.isUnopened():
 		return "its service was never opened, and has no primary: start the founder's node, and `concordat up` or `concordat join` here, which put the new service's certificate into command.service_certificate_file; without an invitation, empty ledger.directory and remove that file on all machines"
 	case d.err != nil:
 		return fmt.Sprintf("it waits for an open service, because its ledger does not replay: %v", d.err)

@@ -127,7 +127,7 @@ func (v *View) isLiveService(s *Seen) bool {
 
 // mayJoinService keeps a wrong clock out, because any node may become the primary.
 func (v *View) mayJoinService(s *Seen) bool {
-	leavesOpened := !v.Self.Floor.IsZero() && s.Phase == Founded &&
+	leavesOpened := v.Self.hasOpenedLedger() && s.Phase == Founded &&
 		s.isOtherAttempt(v.Self.Ledger.Service)
 	return s.Verified && s.isServing() && s.Recoveries >= v.Self.Ledger.Recoveries &&
 		!v.isAbsent(s) && !leavesOpened
@@ -305,7 +305,9 @@ func (v *View) reasonToStopJoining() string {
 	own := &v.Self
 	hasOtherService := func(s *Seen) bool { return s.isRunning() && s.Service != own.Service }
 	mayHelpSuccessor := own.Trusted || len(own.Seats) > 0 && !own.Barred
-	if len(v.Seen) == 0 || !mayHelpSuccessor && v.find(hasOtherService) == nil {
+	endsUnopened := func(s *Seen) bool { return s.Unopened.Service == own.Service }
+	if len(v.Seen) == 0 ||
+		!mayHelpSuccessor && v.find(hasOtherService) == nil && v.find(endsUnopened) == nil {
 		return ""
 	}
 	if v.find(v.isInOwnService) == nil && v.answerAt(own.Target) != nil {
@@ -381,7 +383,8 @@ func (v *View) survivorDelay() time.Duration {
 }
 
 // isQuorumGone reports whether so many voters have ended that the others cannot elect a primary. A
-// voter has ended if another process answers at its address.
+// voter has ended if another process answers at its address. In a founding one is enough: the group
+// may be changing from two voters to three, and then needs both.
 func (v *View) isQuorumGone() bool {
 	ended := 0
 	for _, seat := range v.Self.Seats {
@@ -389,5 +392,5 @@ func (v *View) isQuorumGone() bool {
 			ended++
 		}
 	}
-	return ended > 0 && 2*ended >= countVoting(v.Self.Seats)
+	return ended > 0 && (v.Self.Phase == Founded || 2*ended >= countVoting(v.Self.Seats))
 }

@@ -143,13 +143,13 @@ func (v *View) Add(s Seen) {
 	}
 }
 
-// Heard returns what the node tells others as Answer.Hears.
-func (v *View) Heard() []string {
-	nodes := make([]string, len(v.Seen))
+// Report writes what the node has learnt from this poll into the answer that it gives others.
+func (v *View) Report(a *Answer) {
+	a.Hears = make([]string, len(v.Seen))
 	for i := range v.Seen {
-		nodes[i] = v.Seen[i].Node
+		a.Hears[i] = v.Seen[i].Node
 	}
-	return nodes
+	a.Unopened.HasEnded = a.Unopened.Service != "" && !v.mayHaveOpened()
 }
 
 // isBusy reports whether a seat may wait soon. A successor that is ahead has its turn instead.

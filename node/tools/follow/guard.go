@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/witness"
 	"concordat/node/client"
-	"concordat/node/tools/pledge"
+	"concordat/node/tools/attempts"
 )
 
 // ErrTurnedBack: a service does not continue what the organisation has seen.
@@ -45,7 +45,7 @@ type Guard struct {
 	KnownURLs  []string
 	KnownCerts []byte
 	// Founding is the member's folder while that takes part in a founding, else "".
-	Founding pledge.Folder
+	Founding attempts.Folder
 	// DryRun records nothing.
 	DryRun bool
 	// ServiceCert is the PEM certificate that the member trusts: of the service, or of its

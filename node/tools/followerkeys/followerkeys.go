@@ -21,12 +21,11 @@ import (
 	"time"
 
 	"concordat/ledger/base/atomicfile"
-	"concordat/ledger/base/retry"
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/client/credential"
-	"concordat/node/outputs"
+	"concordat/node/tools/folderlock"
 )
 
 // File is the name of a follower's private key.
@@ -161,7 +160,7 @@ const commitTimeout = 30 * time.Second
 // It replaces no key, since the follower may run on another machine. say gets what it did.
 func Ensure(ctx context.Context, c *client.Client, m *client.Member, f File,
 	say func(string)) error {
-	unlock, err := f.lock(ctx)
+	unlock, err := folderlock.Await(ctx, filepath.Dir(string(f)))
 	if err != nil {
 		return err
 	}
@@ -201,18 +200,3 @@ func Ensure(ctx context.Context, c *client.Client, m *client.Member, f File,
 }
 
 // lockInterval is the time between two attempts to lock the file's folder.
-const lockInterval = 100 * time.Millisecond
-
-// lock waits its turn, since `join --wait` and `up` run side by side in one folder.
-func (f File) lock(ctx context.Context) (unlock func(), err error) {
-	dir, err := os.Open(filepath.Dir(string(f)))
-	if err != nil {
-		return nil, err
-	}
-	for !outputs.TryLock(dir) {
-		if err := retry.Sleep(ctx, lockInterval); err != nil {
-			return nil, errors.Join(err, dir.Close())
-		}
-	}
-	return func() { _ = dir.Close() }, nil // nothing was written
-}

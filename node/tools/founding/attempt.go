@@ -8,7 +8,7 @@ import (
 	"errors"
 	"fmt"
 
-	"concordat/node/tools/pledge"
+	"concordat/node/tools/attempts"
 )
 
 // checkOrigin returns errOtherService if the connected node's ledger does not begin as the pinned
@@ -41,7 +41,7 @@ func (s *session) verifyOther(ctx context.Context, address string) (*session, er
 	return next, err
 }
 
-// moveTo goes on in another session, if the member's pledge allows that.
+// moveTo goes on in another session, if that is a later attempt.
 func (s *session) moveTo(ctx context.Context, next *session) error {
 	if err := s.folder.moveTo(ctx, next); err != nil {
 		return err
@@ -52,22 +52,22 @@ func (s *session) moveTo(ctx context.Context, next *session) error {
 	return nil
 }
 
-// explainPledge makes a refusal of package pledge a mismatch, with its remedy.
-func explainPledge(err error) error {
+// explainRefusal makes a refusal of package attempts a mismatch, with its remedy.
+func explainRefusal(err error) error {
 	switch {
-	case errors.Is(err, pledge.ErrNotLater):
+	case errors.Is(err, attempts.ErrNotLater):
 		return errOtherService
-	case errors.Is(err, pledge.ErrVoted):
+	case errors.Is(err, attempts.ErrVoted):
 		return fmt.Errorf("%w: %w. Start all nodes, and ask all members; only if none has seen it open, remove %s/, %s and %s, and found again",
-			ErrMismatch, err, NodeDir, serviceCertFile, pledge.FileName)
+			ErrMismatch, err, NodeDir, serviceCertFile, attempts.FileName)
 	}
 	return err
 }
 
 // moveTo writes the pin last, so that an interrupted move is repeated.
 func (f *Folder) moveTo(ctx context.Context, s *session) error {
-	if err := pledge.Folder(f.dir).Move(ctx, s.pinned, s.attempt, s.isOpen()); err != nil {
-		return explainPledge(err)
+	if err := attempts.Folder(f.dir).Move(ctx, s.pinned, s.attempt); err != nil {
+		return explainRefusal(err)
 	}
 	// The founder's node keeps its own file current.
 	if f.exists(NodeTrustFile) && s.charter.Founder != f.Card.Name {
@@ -79,19 +79,10 @@ func (f *Folder) moveTo(ctx context.Context, s *session) error {
 	return f.replaceFile(serviceCertFile, []byte(s.serviceCert))
 }
 
-// pledgeJoin comes before the folder gets any file that names its first service.
-func (s *session) pledgeJoin(ctx context.Context) error {
+// recordAttempt comes before the folder gets any file that names its first service.
+func (s *session) recordAttempt(ctx context.Context) error {
 	if s.isPinStored {
 		return nil
 	}
-	return explainPledge(pledge.Folder(s.folder.dir).Join(ctx, s.invitation, s.pinned, s.attempt))
-}
-
-// pledgeVote comes before the member signs for the opening.
-func (s *session) pledgeVote(ctx context.Context) error {
-	err := pledge.Folder(s.folder.dir).Vote(ctx, s.pinned)
-	if errors.Is(err, pledge.ErrLeft) { // another process in this folder has seen it first
-		return &Waiting{"the founder's new service"}
-	}
-	return err
+	return explainRefusal(attempts.Folder(s.folder.dir).Join(ctx, s.invitation, s.pinned, s.attempt))
 }

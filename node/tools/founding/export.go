@@ -18,8 +18,8 @@ import (
 
 	"concordat/node/client/profile"
 	"concordat/node/config"
+	"concordat/node/tools/attempts"
 	"concordat/node/tools/followerkeys"
-	"concordat/node/tools/pledge"
 	"concordat/node/transfer/catchup"
 )
 
@@ -216,8 +216,8 @@ func (f *Folder) PublicPart(urls []string, memory string) (Files, error) {
 		if err := addFile(files, acceptedFile, f.Profile.Invitation); err != nil {
 			return nil, err
 		}
-		if text, err := readFile(f.path(pledge.FileName)); err == nil { // or it has pinned nothing
-			files[pledge.FileName] = text
+		if text, err := readFile(f.path(attempts.FileName)); err == nil { // or it has pinned nothing
+			files[attempts.FileName] = text
 		}
 	}
 	text, err := json.MarshalIndent(p, "", "  ")

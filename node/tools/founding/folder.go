@@ -255,7 +255,7 @@ func (f *Folder) pin(ctx context.Context, s *session) error {
 	if err := f.endFounding(); err != nil || s.isPinStored {
 		return err
 	}
-	if err := s.pledgeJoin(ctx); err != nil {
+	if err := s.recordAttempt(ctx); err != nil {
 		return err
 	}
 	s.isPinStored = true

@@ -94,7 +94,7 @@ func (f *Folder) Join(ctx context.Context, inv *Invitation, at *Addresses, a Act
 		return err
 	}
 	defer s.close()
-	if err := s.poll(ctx, timeout, s.pledgeJoin); err != nil {
+	if err := s.poll(ctx, timeout, s.recordAttempt); err != nil {
 		return err
 	}
 	if !f.HasAccepted(inv) {

@@ -116,7 +116,7 @@ func (s *session) refresh(ctx context.Context) error {
 }
 
 // findService asks each known node for the pinned service. It takes a service with another origin
-// only if that has opened, or if no node has the pinned one. So it asks the founder's node last.
+// only if no node has the pinned one.
 func (s *session) findService(ctx context.Context) error {
 	var failure, atOther error
 	var other *session
@@ -128,9 +128,6 @@ func (s *session) findService(ctx context.Context) error {
 		if errors.Is(err, errOtherService) {
 			other, atOther = s.verifyOther(ctx, address)
 			defer other.close()
-			if atOther == nil && other.isOpen() {
-				break
-			}
 			continue
 		}
 		if err == nil {
@@ -241,9 +238,6 @@ func (s *session) open(ctx context.Context) error {
 	}
 	if missing := s.missing(); missing != "" {
 		return &Waiting{missing}
-	}
-	if err := s.pledgeVote(ctx); err != nil {
-		return err
 	}
 	if len(s.proposals) == 0 {
 		p, err := s.client.Propose(ctx, s.Member, s.opening)

@@ -23,9 +23,9 @@ import (
 	"concordat/node/boot"
 	"concordat/node/client/profile"
 	"concordat/node/config"
+	"concordat/node/tools/attempts"
 	"concordat/node/tools/followerkeys"
 	"concordat/node/tools/founding"
-	"concordat/node/tools/pledge"
 )
 
 // Volume is the path of a pod's folder, which has the layout of an organisation's.
@@ -134,7 +134,7 @@ func (v Volume) FillProfile(part founding.Files) error {
 	}
 	err := v.write(files, func(name string) bool {
 		return name == founding.AuthorityFile || name == founding.PinFile ||
-			name == pledge.FileName ||
+			name == attempts.FileName ||
 			name == profile.FolderFile && p.Invitation != "" // the volume's may have seen the opening
 	})
 	if err != nil {

@@ -3,10 +3,14 @@
 package founding
 
 import (
+	"bytes"
 	"fmt"
 	"os"
+	"path/filepath"
+	"syscall"
 	"testing"
 
+	"concordat/governance/tables"
 	"concordat/node/client"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
@@ -77,7 +81,7 @@ func TestAFoundingSurvivesRestarts(t *testing.T) {
 	}
 }
 
-func TestAMemberWhoHasVotedFollowsNoOtherAttempt(t *testing.T) {
+func TestAMemberWhoHasVotedByHandFollowsNoOtherAttempt(t *testing.T) {
 	t.Parallel()
 	list := initMembers(t, "alice", "bob", "carol")
 	alice, bob := list[0], list[1]
@@ -92,12 +96,12 @@ func TestAMemberWhoHasVotedFollowsNoOtherAttempt(t *testing.T) {
 	alice.Node.Kill()
 	alice.StartNode()
 	awaitSeat(t, alice, cert)
-	bob.Run(joinLine(bob)).Exits(exitRefused).PrintsStderr("you have voted in an earlier service")
+	bob.Run(joinLine(bob)).Exits(exitRefused).PrintsStderr("you have voted by hand in an earlier")
 	for _, name := range []string{"service_cert.pem", "node/service_cert.pem"} {
 		fixture.Equal(t, string(fixture.File(t, bob.Path(name))), cert, name)
 		fixture.Check(t, os.Remove(bob.Path(name)))
 	}
-	bob.Run(joinLine(bob)).Exits(exitRefused).PrintsStderr("you have voted in an earlier service")
+	bob.Run(joinLine(bob)).Exits(exitRefused).PrintsStderr("you have voted by hand in an earlier")
 	fixture.Equal(t, exists(bob.Path("node/service_cert.pem")), false)
 }
 
@@ -106,24 +110,85 @@ func TestAFoundingSurvivesAPowerCutBeforeTheVotes(t *testing.T) {
 	for _, size := range []int{1, 2, 5} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			list := initMembers(t, []string{"alice", "bob", "carol", "dave", "erin"}[:size]...)
-			list[0].Run(foundLine(list[0])).Exits(0)
-			list[0].StartNode()
-			for i, o := range list {
-				if o.Run(joinLine(o)).Exits(0); i > 0 {
-					o.StartNode()
-				}
-				awaitSeat(t, o, "")
-			}
-			for _, o := range list {
-				o.Node.Kill()
-			}
-			for _, o := range list {
-				o.Boot()
-			}
-			for _, o := range list {
-				o.WaitFollowing()
-			}
+			seatAll(t, list)
+			killNodes(list)
+			bootAll(list)
 			checkOpenAmong(t, size, list, 0)
 		})
 	}
+}
+
+// seatAll brings a founding to where the members can vote, without followers.
+func seatAll(t *testing.T, list []*orgs.Org) {
+	t.Helper()
+	list[0].Run(foundLine(list[0])).Exits(0)
+	list[0].StartNode()
+	for i, o := range list {
+		if o.Run(joinLine(o)).Exits(0); i > 0 {
+			o.StartNode()
+		}
+		awaitSeat(t, o, "")
+	}
+}
+
+func bootAll(list []*orgs.Org) {
+	for _, o := range list {
+		o.Boot()
+	}
+	for _, o := range list {
+		o.WaitFollowing()
+	}
+}
+
+func killNodes(list []*orgs.Org) {
+	for _, o := range list {
+		o.Node.Kill()
+	}
+}
+
+func TestAFoundingSurvivesAPowerCutBetweenTheVotes(t *testing.T) {
+	t.Parallel()
+	list := initMembers(t, "alice", "bob", "carol")
+	seatAll(t, list)
+	list[1].StartFollower()
+	list[1].Follower.WaitOutput("voted for the opening")
+	list[1].Follower.Kill()
+	killNodes(list)
+	bootAll(list)
+	checkOpen(t, list, 0)
+}
+
+// Only the primary stores the opening, so it was never committed, but no node can know that.
+func TestAFoundingSurvivesAPowerCutBeforeTheOpeningIsCommitted(t *testing.T) {
+	t.Parallel()
+	list := initMembers(t, "alice", "bob", "carol")
+	alice, bob := list[0], list[1]
+	seatAll(t, list)
+	bob.StartFollower()
+	bob.Follower.WaitOutput("voted for the opening")
+	bob.Follower.Kill()
+	for _, o := range list[1:] {
+		o.Node.Signal(syscall.SIGSTOP)
+	}
+	alice.StartFollower()
+	service.Wait(t, "Alice's node has stored the opening", func() bool {
+		text := fixture.File(t, fixture.Must(filepath.Glob(alice.Path("node/ledger/ledger_*")))(t)[0])
+		_, after, _ := bytes.Cut(text, []byte(tables.AuthorityTable))
+		return bytes.Contains(after, []byte("public:ccf.internal.signatures"))
+	})
+	alice.Follower.Kill()
+	killNodes(list)
+	bootAll(list)
+	checkOpen(t, list, 1)
+}
+
+func TestAFoundingSurvivesAPowerCutBeforeItsFirstSignature(t *testing.T) {
+	t.Parallel()
+	list := initMembers(t, "alice")
+	alice := list[0]
+	alice.Run(foundLine(alice)).Exits(0)
+	fixture.Check(t, os.Mkdir(alice.Path("node/ledger"), 0o755))
+	fixture.Check(t, os.WriteFile(alice.Path("node/ledger/ledger_1"), make([]byte, 5000), 0o600))
+	bootAll(list)
+	checkOpenAmong(t, 1, list, 0)
 }

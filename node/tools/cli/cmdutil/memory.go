@@ -16,8 +16,8 @@ import (
 	"concordat/ledger/witness"
 	"concordat/node/client"
 	"concordat/node/client/profile"
+	"concordat/node/tools/attempts"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/pledge"
 )
 
 // MemoryFlags names what a member's follower remembers, and the risks that the member accepts.
@@ -101,7 +101,7 @@ func (m *MemoryFlags) NewGuard(a *App, c *client.Client, member string) (*follow
 		line := commandLine{a, m.cmd}
 		g.KnownURLs = line.listKnownURLs()
 		if p := line.nearestProfile(); p != nil && p.Invitation != "" {
-			g.Founding = pledge.Folder(filepath.Dir(p.Invitation))
+			g.Founding = attempts.Folder(filepath.Dir(p.Invitation))
 		}
 	}
 	return g, nil

@@ -106,7 +106,8 @@ func (w *world) observe(n *node) *boot.View {
 			v.Add(boot.Seen{Address: m.address, Answer: a})
 		}
 	}
-	w.seen, n.self.Hears = v.Seen, v.Heard()
+	w.seen = v.Seen
+	v.Report(&n.self.Answer)
 	n.timers.Advance(epoch.Add(w.now), v)
 	return v
 }

@@ -1,26 +1,23 @@
-// Package pledge keeps a member from helping to open two services of one invitation.
+// Package attempts records in which attempt of a founding a member takes part.
 //
 // A founder whose service ends before the opening begins again, in an attempt with a higher number.
-// A member moves only to a higher attempt, and never after it has proposed or voted. Followers vote
-// only where all members are active, so two attempts cannot both get an honest vote: a member who
-// voted in the lower one is not active in the higher.
-package pledge
+// A member moves only to a higher attempt, so its node never returns to one that it has left.
+// docs/spec/founding.md says why one invitation then opens one service.
+package attempts
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
-	"time"
 
 	"concordat/ledger/base/atomicfile"
-	"concordat/ledger/base/retry"
 	"concordat/ledger/base/textfile"
-	"concordat/node/outputs"
+	"concordat/node/tools/folderlock"
 )
 
 // FileName is that of the record in an organisation's folder.
@@ -28,13 +25,13 @@ const FileName = "founding.json"
 
 // The refusals.
 var (
-	ErrVoted    = errors.New("you have voted in an earlier service of this invitation, which may have opened")
+	ErrVoted    = errors.New("you have voted by hand in an earlier service of this invitation, which may have opened")
 	ErrNotLater = errors.New("it is no later attempt of that founding")
 	ErrLeft     = errors.New("the founder has begun again, and you have joined the new service")
 )
 
 // record is the attempt in which a member takes part. A folder that an earlier release has joined
-// has none, and so stays with its service.
+// has none, which stands for the first attempt.
 type record struct {
 	Invitation string `json:"invitation"` // its fingerprint
 	Service    string `json:"service"`    // the id of its key
@@ -59,15 +56,14 @@ func (f Folder) Join(ctx context.Context, invitation, service string, attempt ui
 	})
 }
 
-// Move leaves the recorded service for another one. It may be repeated. A member who has been led
-// to a later attempt may go back to one that has opened after all.
-func (f Folder) Move(ctx context.Context, service string, attempt uint64, isOpen bool) error {
+// Move leaves the recorded service for another one. It may be repeated.
+func (f Folder) Move(ctx context.Context, service string, attempt uint64) error {
 	return f.update(ctx, func(r *record) error {
 		switch {
 		case r.Service == service:
 		case r.HasVoted:
 			return ErrVoted
-		case r.Service != "" && attempt > r.Attempt, isOpen && attempt < r.Attempt:
+		case attempt > r.Attempt:
 			r.Service, r.Attempt = service, attempt
 		default:
 			return ErrNotLater
@@ -76,10 +72,11 @@ func (f Folder) Move(ctx context.Context, service string, attempt uint64, isOpen
 	})
 }
 
-// Vote must succeed before a member signs a proposal or a ballot for a service that is not open.
+// Vote must succeed before a member votes by hand in a service that is not open. Unlike a follower,
+// it may do so while the founder's node alone can commit, so it stays with that service.
 func (f Folder) Vote(ctx context.Context, service string) error {
 	return f.update(ctx, func(r *record) error {
-		if r.Service == service {
+		if r.Service = cmp.Or(r.Service, service); r.Service == service {
 			r.HasVoted = true
 		} else if r.Attempt > 0 {
 			return ErrLeft
@@ -88,20 +85,12 @@ func (f Folder) Vote(ctx context.Context, service string) error {
 	})
 }
 
-const lockInterval = 100 * time.Millisecond
-
-// update locks the folder, since `join --wait` and `up` run side by side in it.
 func (f Folder) update(ctx context.Context, change func(*record) error) error {
-	dir, err := os.Open(string(f))
+	unlock, err := folderlock.Await(ctx, string(f))
 	if err != nil {
 		return err
 	}
-	defer func() { _ = dir.Close() }() // nothing was written to it
-	for !outputs.TryLock(dir) {
-		if err := retry.Sleep(ctx, lockInterval); err != nil {
-			return err
-		}
-	}
+	defer unlock()
 	var before record
 	path := filepath.Join(string(f), FileName)
 	text, err := textfile.ReadBounded(path, textfile.MaxTextSize)
