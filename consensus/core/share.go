@@ -10,38 +10,41 @@ import (
 // slows the other peers while that makes the lagging ones faster, and only then.
 
 const (
-	// A trial that helps no peer is repeated after a number of rounds that doubles in this range.
-	minRestRounds, maxRestRounds = 4, 16
-	// Each round leaves a slowed peer this part of its rate, down to a part of an equal share.
+	// A slowed peer keeps this part of its rate in each round, down to a part of an equal share.
 	stepPercent, floorPercent = 70, 80
+	// The link counts as used while it carries this part of what it did before the limit.
+	usedPercent = 90
+	// Rates are averages over this many rounds. One round has only a few segments.
+	minAveragedRounds, maxAveragedRounds = 2, 4
+	// The pause after a limit that has helped no peer, in rounds.
+	minPauseRounds, maxPauseRounds = 4, 64
 )
 
-// linkSharing is a leader's state for that. It decides once in each round, which is half a run of
-// raft's election timer. All rates are in bytes per round.
+// linkSharing is a leader's state for that. It decides once in each round, which is a fourth of a
+// run of raft's election timer. All rates are in bytes per round.
 type linkSharing struct {
 	ticks      int    // of this round
 	roundStart uint64 // the commit index at its beginning
+	// busyRounds counts the latest rounds without a limit in which the fastest peer was kept busy.
+	busyRounds int
 	// limit is the rate of each slowed peer, and 0 while none is slowed.
-	limit, floor int
-	// before has the rates of the last round without a limit.
-	before rates
-	// rest counts the rounds until the next trial, and lastRest is what it began with.
-	rest, lastRest int
+	limit int
+	// unused counts the bytes that the limit has cost, and no lagging peer has gained.
+	unused int
+	pause  int // the rounds until the next limit may begin
 }
-
-// rates are sums over the peers that lag, or did when the limit began, and over the others.
-type rates struct{ lagging, ahead int }
 
 // linkShare is one peer's part of that state.
 type linkShare struct {
 	acked, idleTicks int // in this round
+	freeRate         int // its average in the busy rounds
 	isSlowed         bool
 	credit           int // the bytes that a slowed peer may still get
 }
 
 func (s *linkShare) allowsAppend() bool { return !s.isSlowed || s.credit > 0 }
 
-func (c *Core) ticksPerRound() int { return max(c.cfg.ElectionTick/2, 1) }
+func (c *Core) ticksPerRound() int { return max(c.cfg.ElectionTick/4, 1) }
 
 func (c *Core) tickSharing() {
 	s := &c.lead.sharing
@@ -62,7 +65,8 @@ func (c *Core) tickSharing() {
 	for _, peer := range slices.Sorted(maps.Keys(c.flows)) {
 		f, perTick := c.flows[peer], s.limit/c.ticksPerRound()+1
 		f.share.isSlowed = f.share.isSlowed && s.limit > 0
-		f.share.credit = min(f.share.credit, perTick) + perTick
+		// A large append delays the next one by less than an election timeout.
+		f.share.credit = min(max(f.share.credit, -2*s.limit), perTick) + perTick
 		c.releaseAppends(f)
 	}
 }
@@ -70,59 +74,89 @@ func (c *Core) tickSharing() {
 // lags reports whether a peer lacks entries that were committed a round ago, although it gets some.
 func (c *Core) lags(peer uint64, f *appendFlow) bool {
 	p, _ := c.progressOf(peer)
-	return p.Match < c.lead.sharing.roundStart && f.share.acked > 0 &&
+	return p.Match < c.lead.sharing.roundStart && f.share.freeRate > 0 &&
 		!c.reportOn(peer).Stall.IsLocal()
+}
+
+// linkUse sums the peers up at the end of a round.
+type linkUse struct {
+	carried, freeRate int // in this round, and on average before any limit
+	// ahead are the peers that do not lag, and aheadRate is their part of freeRate.
+	ahead     []*appendFlow
+	aheadRate int
+	lagging   int // how many peers do
+}
+
+func (u *linkUse) equalShare() int {
+	return max(u.freeRate, u.carried) / (len(u.ahead) + u.lagging)
 }
 
 func (c *Core) endRound() {
 	s := &c.lead.sharing
-	var now rates
-	var ahead []*appendFlow
-	anyLags, isLinkBusy := false, true
+	if s.limit == 0 {
+		c.averageRates()
+	}
+	var u linkUse
 	for peer, f := range c.flows {
-		lags := c.lags(peer, f)
-		anyLags = anyLags || lags
-		if !f.share.isSlowed && (lags || s.limit > 0) {
-			now.lagging += f.share.acked
-		} else if f.share.acked > 0 {
-			now.ahead, ahead = now.ahead+f.share.acked, append(ahead, f)
-			isLinkBusy = isLinkBusy && f.share.idleTicks <= s.ticks/4
+		u.carried, u.freeRate = u.carried+f.share.acked, u.freeRate+f.share.freeRate
+		if !f.share.isSlowed && c.lags(peer, f) {
+			u.lagging++
+		} else if f.share.freeRate > 0 {
+			u.ahead, u.aheadRate = append(u.ahead, f), u.aheadRate+f.share.freeRate
 		}
-		// A debt ends with the round, so a large append delays the next by less than a timeout.
-		f.share = linkShare{isSlowed: f.share.isSlowed}
+		f.share.acked, f.share.idleTicks = 0, 0
 	}
-	s.ticks, s.roundStart = 0, c.commitIndex
+	s.ticks, s.roundStart, s.pause = 0, c.commitIndex, max(s.pause-1, 0)
 	switch {
-	case !anyLags:
-		s.limit, s.rest = 0, max(s.rest-1, 0)
+	case u.lagging == 0 || len(u.ahead) == 0:
+		s.limit, s.unused = 0, 0
 	case s.limit > 0:
-		s.judgeLimit(now)
-	case s.rest > 0:
-		s.rest--
-	case isLinkBusy && len(ahead) > 0:
-		s.beginLimit(now, ahead, len(c.flows))
+		s.judgeLimit(&u)
+	case s.pause == 0 && s.busyRounds >= minAveragedRounds:
+		s.beginLimit(&u)
 	}
 }
 
-// beginLimit slows the peers that are ahead, if they get more than an equal share.
-func (s *linkSharing) beginLimit(now rates, ahead []*appendFlow, peers int) {
-	each, equal := now.ahead/len(ahead), (now.ahead+now.lagging)/peers
-	if each <= equal {
-		return
+// averageRates takes in a round without a limit. The averages begin anew after one in which all
+// peers were often idle, since the link was then no bottleneck.
+func (c *Core) averageRates() {
+	s := &c.lead.sharing
+	s.busyRounds = min(s.busyRounds+1, maxAveragedRounds)
+	var fastest linkShare
+	for _, peer := range slices.Sorted(maps.Keys(c.flows)) {
+		share := &c.flows[peer].share
+		share.freeRate = (share.freeRate*(s.busyRounds-1) + share.acked) / s.busyRounds
+		if share.freeRate >= fastest.freeRate {
+			fastest = *share
+		}
 	}
-	s.before, s.floor = now, equal*floorPercent/100+1
-	s.limit = max(each*stepPercent/100, s.floor)
-	for _, f := range ahead {
-		f.share.isSlowed, f.share.credit = true, -f.unackedBytes
+	if fastest.idleTicks > s.ticks/4 || fastest.freeRate == 0 {
+		s.busyRounds = 0
 	}
 }
 
-// judgeLimit ends the limit unless the lagging peers gained half of what the others gave up.
-func (s *linkSharing) judgeLimit(now rates) {
-	if 2*(now.lagging-s.before.lagging) >= s.before.ahead-now.ahead {
-		s.limit, s.lastRest = max(s.limit*stepPercent/100, s.floor), 0
-		return
+// beginLimit slows the peers that are ahead.
+func (s *linkSharing) beginLimit(u *linkUse) {
+	s.limit, s.unused = u.aheadRate/len(u.ahead), 0
+	s.lowerLimit(u)
+	for _, f := range u.ahead {
+		f.share.isSlowed, f.share.credit = true, 0
 	}
-	s.lastRest = min(max(2*s.lastRest, minRestRounds), maxRestRounds)
-	s.limit, s.rest = 0, s.lastRest
+}
+
+func (s *linkSharing) lowerLimit(u *linkUse) {
+	s.limit = max(s.limit*stepPercent, u.equalShare()*floorPercent)/100 + 1
+}
+
+// judgeLimit ends a limit under which the link has stood idle for half a round in all: the lagging
+// peers' own links or disks are then the cause. TCP needs a few rounds to take what is free.
+func (s *linkSharing) judgeLimit(u *linkUse) {
+	s.unused = max(s.unused+u.freeRate*usedPercent/100-u.carried, 0)
+	if s.unused == 0 {
+		s.lowerLimit(u)
+	} else if s.unused > u.freeRate/2 {
+		// The slower these peers are, the less likely is it that they only got a small share.
+		timesSlower := u.aheadRate * u.lagging / len(u.ahead) / (u.freeRate - u.aheadRate)
+		s.limit, s.pause = 0, min(minPauseRounds*max(timesSlower, 1), maxPauseRounds)
+	}
 }

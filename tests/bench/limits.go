@@ -78,6 +78,7 @@ var limits = map[string][]page.Limit{
 		{Row: "small writes on 512", Column: "ratio", Least: 0.85},
 		{Row: "flood of", Column: "another's write, s", Most: 5},
 		{Row: "flood of", Column: "a vote, s", Most: 5},
+		{Row: "one backup node's own link", Column: "ratio", Least: 0.85},
 	},
 	"sick": {
 		{Column: "Concordat", Most: 15}, // three election timeouts, in every row

@@ -54,7 +54,10 @@ func (r sectionRun) printSites(w io.Writer) error {
 			siteRow{"flood of large writes at the primary", r.measureFlood(sites.LargeValue, 32, false)},
 			siteRow{"flood of small writes at the primary", r.measureFlood(sites.SmallValue, 256, false)},
 			siteRow{"flood of large writes at a backup node", r.measureFlood(sites.LargeValue, 32, true)},
-			siteRow{"flood of small writes at a backup node", r.measureFlood(sites.SmallValue, 256, true)}))
+			siteRow{"flood of small writes at a backup node", r.measureFlood(sites.SmallValue, 256, true)}),
+		r.printSiteRows(w, floodLink, []string{
+			"committed writes a second on links of 10 Mbit/s", "at a tenth", "off", "ratio",
+		}, siteRow{"one backup node's own link", r.compareSlowBackup}))
 }
 
 // printSiteRows prints a table of the selected rows. It goes on after one that fails.
@@ -291,4 +294,29 @@ func (r sectionRun) measureFlood(size, connections int,
 			w.Write.Seconds(), w.Vote.Seconds(), mbit / seconds, float64(w.Refused) / seconds,
 		}, err
 	}
+}
+
+// compareSlowBackup fills the primary's link while that of one backup node has a tenth of its rate,
+// and then while that node is cut off.
+func (r sectionRun) compareSlowBackup(s *sites.Service) ([]any, error) {
+	const size, connections = 10_000, 96
+	primary, backups, err := s.Roles()
+	if err != nil {
+		return nil, err
+	}
+	slow, off := floodLink, floodLink
+	slow.Mbit, off.Loss = floodLink.Mbit/10, 1
+	var rates []float64
+	for _, link := range []wan.Link{slow, off} {
+		if err := backups[0].SetLink(link); err != nil {
+			return nil, err
+		}
+		dial := primary.Writer(sites.Writes{User: sites.Dave, Size: size})
+		rate, err := measureSteadyRate(dial, connections, 6*r.length)
+		if err != nil {
+			return nil, err
+		}
+		rates = append(rates, rate)
+	}
+	return []any{rates[0], rates[1], rates[0] / rates[1]}, backups[0].SetLink(floodLink)
 }

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"concordat/node/tools/load"
 )
 
 // Flood is one user who writes as fast as a node answers. He does not wait for commits, and ignores
@@ -31,18 +33,51 @@ type Waits struct {
 	Took              time.Duration
 }
 
-// MeasureFlood fails if another user's write or a vote does.
+// MeasureFlood fails if another user's write or a vote does, or if there is an election.
 func (s *Service) MeasureFlood(f Flood) (w Waits, err error) {
+	err = s.withoutElection(func() error {
+		w, err = s.measureFlood(f)
+		return err
+	})
+	return w, err
+}
+
+// withoutElection fails if the view changes while f runs.
+func (s *Service) withoutElection(f func() error) error {
+	before, err := s.Orgs[0].commitPoint()
+	if err != nil {
+		return err
+	}
+	if err := f(); err != nil {
+		return err
+	}
+	after, err := s.Orgs[0].commitPoint()
+	if err == nil && after.View != before.View {
+		err = fmt.Errorf("elections led from view %d to %d", before.View, after.View)
+	}
+	return err
+}
+
+func (s *Service) measureFlood(f Flood) (w Waits, err error) {
 	proposals, err := s.proposeUsers(len(s.Orgs))
 	if err != nil {
 		return w, err
+	}
+	// This process also carries the links' packets. Hundreds of handshakes at once would hold them
+	// up, which the nodes rightly take for dead links.
+	connections := make([]*load.HTTP, f.Connections)
+	for i := range connections {
+		if connections[i], err = f.dial(); err != nil {
+			return w, err
+		}
+		defer connections[i].Close()
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	var flooders, others sync.WaitGroup
 	var accepted, refused atomic.Int64
 	began := time.Now()
-	for range f.Connections {
-		flooders.Go(func() { f.send(ctx, &accepted, &refused) })
+	for _, c := range connections {
+		flooders.Go(func() { f.send(ctx, c, &accepted, &refused) })
 	}
 	time.Sleep(f.Length / 4)
 	n := len(s.Orgs)
@@ -85,14 +120,21 @@ func (s *Service) proposeUsers(count int) (ids []string, err error) {
 	return ids, nil
 }
 
+func (f Flood) dial() (*load.HTTP, error) {
+	return f.At.dialWriter(Writes{User: Dave, Size: f.Size, NoWait: true})
+}
+
 // send floods on one connection, and opens another whenever that fails.
-func (f Flood) send(ctx context.Context, accepted, refused *atomic.Int64) {
+func (f Flood) send(ctx context.Context, c *load.HTTP, accepted, refused *atomic.Int64) {
 	for ; ctx.Err() == nil; time.Sleep(pollInterval) {
-		c, err := f.At.dialWriter(Writes{User: Dave, Size: f.Size, NoWait: true})
-		if err != nil {
-			continue
+		var err error
+		if c == nil {
+			if c, err = f.dial(); err != nil {
+				continue
+			}
 		}
-		release := context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Now()) })
+		setDeadline := c.SetDeadline
+		release := context.AfterFunc(ctx, func() { _ = setDeadline(time.Now()) })
 		for err == nil {
 			var isRefused bool
 			if isRefused, err = call(c); isRefused || err != nil {
@@ -103,6 +145,7 @@ func (f Flood) send(ctx context.Context, accepted, refused *atomic.Int64) {
 		}
 		release()
 		_ = c.Close() // it has failed
+		c = nil
 	}
 }
 

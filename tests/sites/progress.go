@@ -44,18 +44,22 @@ func (s *Service) Roles() (primary *Org, backups []*Org, err error) {
 }
 
 func (o *Org) committed() (ledger.Seqno, error) {
+	id, err := o.commitPoint()
+	return id.Seqno, err
+}
+
+func (o *Org) commitPoint() (id ledger.TxID, err error) {
 	r, err := o.get("/node/commit")
 	if err != nil {
-		return 0, err
+		return id, err
 	}
 	var commit struct {
 		ID string `json:"transaction_id"`
 	}
 	if err := json.Unmarshal(r.Body, &commit); err != nil {
-		return 0, err
+		return id, err
 	}
-	id, err := ledger.ParseTxID(commit.ID)
-	return id.Seqno, err
+	return ledger.ParseTxID(commit.ID)
 }
 
 // checkReplicated fails unless all nodes have committed the same.

@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -17,6 +18,8 @@ type admittedConn struct {
 	level       atomic.Uint32
 	abortReason atomic.Int32              // why it was aborted, plus one
 	muxServer   atomic.Pointer[muxServer] // once it is a mux that this node serves
+	// heardAt is when the last message came over an accepted urgent connection, in Unix ns.
+	heardAt atomic.Int64
 	// Of an accepted bulk connection: see progress.go.
 	progress   atomic.Uint64
 	delivering atomic.Bool
@@ -117,6 +120,14 @@ func (m *Manager) enforceConnLimits(l *admittedConn, older []*admittedConn) {
 	} else if len(older) >= m.limits.Serving {
 		l.abort(channel.ReasonBusy)
 	}
+}
+
+// hears reports whether an urgent message of a node has come in the last half of a ping's timeout.
+func (m *Manager) hears(nodeID string) bool {
+	return slices.ContainsFunc(m.listConns(), func(l *admittedConn) bool {
+		silentFor := time.Since(time.Unix(0, l.heardAt.Load()))
+		return l.remote().NodeID == nodeID && silentFor.Abs() < m.limits.PingTimeout/2
+	})
 }
 
 // closeConn closes a connection and forgets it.

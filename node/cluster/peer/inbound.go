@@ -93,7 +93,9 @@ func (m *Manager) armPingDeadline(l *admittedConn) error {
 	if l.remote().Purpose != purposeUrgent {
 		return nil
 	}
-	return l.conn.SetReadDeadline(time.Now().Add(3 * (m.limits.Ping + m.limits.PingTimeout)))
+	now := time.Now()
+	l.heardAt.Store(now.UnixNano())
+	return l.conn.SetReadDeadline(now.Add(3 * (m.limits.Ping + m.limits.PingTimeout)))
 }
 
 func (m *Manager) handleMessage(l *admittedConn, kind byte, payload []byte) error {

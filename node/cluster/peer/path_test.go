@@ -173,3 +173,42 @@ func TestUnaryCallOnASilentPath(t *testing.T) {
 	p.cut.Store(false)
 	a.opened(b)
 }
+
+// deafWire loses the responses to pings once a flag is set. A bulk connection gets none.
+type deafWire struct {
+	net.Conn
+	isDeaf *atomic.Bool
+}
+
+func (w deafWire) Read(b []byte) (int, error) {
+	for {
+		if n, err := w.Conn.Read(b); err != nil || !w.isDeaf.Load() {
+			return n, err
+		}
+	}
+}
+
+func TestLostPingsLeaveTheBulkConnectionOfAPeerThatIsHeard(t *testing.T) {
+	var isDeaf atomic.Bool
+	a := newNode(t, func(c *Config) {
+		c.Limits.Ping, c.Limits.PingTimeout = 200*time.Millisecond, 2*time.Second
+		c.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+			nc, err := dialTCP(ctx, address)
+			return deafWire{nc, &isDeaf}, err
+		}
+	})
+	b := newNode(t, func(c *Config) { c.Limits.Ping = 10 * time.Millisecond })
+	peers(a, b)
+	a.talk(b, true)
+	a.talk(b, false)
+	a.m.mu.Lock()
+	p := a.m.peers[b.raftID()]
+	a.m.mu.Unlock()
+	urgent, bulk := p.urgent.current.Load(), p.bulk.current.Load()
+	isDeaf.Store(true)
+	fixture.Eventually(t, "a ping times out", func() bool { return p.urgent.current.Load() != urgent })
+	isDeaf.Store(false)
+	a.talk(b, true)
+	a.talk(b, false)
+	fixture.Equal(t, p.bulk.current.Load() == bulk, true)
+}

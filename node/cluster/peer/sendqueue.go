@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -180,7 +181,11 @@ func (q *sendQueue) dialAndSend(ctx context.Context) (lasted time.Duration, err 
 	defer q.current.Store(nil)
 	began := time.Now()
 	err = q.sendOver(ctx, link)
-	q.sibling.closeConn()
+	// A flood can fill the link, so that pings are lost several times while the bulk connection
+	// works. The peer's acknowledgements then still come.
+	if !errors.Is(err, os.ErrDeadlineExceeded) || !q.m.hears(q.to.NodeID) {
+		q.sibling.closeConn()
+	}
 	return time.Since(began), err
 }
 
@@ -203,7 +208,7 @@ func (q *sendQueue) sendOver(ctx context.Context, link *admittedConn) error {
 }
 
 // closeConn ends the current connection of a queue, if there is one. Only urgent connections are
-// checked with pings. When one is dead, so is the bulk one beside it.
+// checked with pings. When the peer is silent, the bulk one beside it is dead too.
 func (q *sendQueue) closeConn() {
 	if q == nil {
 		return
