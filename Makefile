@@ -230,6 +230,7 @@ spin: needs ## the model checker Spin searches all states of a model of recovery
 
 robustness: need-go ## services of 3 and 5 real processes, killed, stopped, cut off, sick and without disks, under load (needs root): LINKS=100mbit,80ms runs them over slow links
 	$(GOTEST) ./tests/robustness -skip FindsPlantedBugs -count=1 -timeout 1h $(ROBUSTNESS_ARGS)
+	$(if $(LINKS)$(ROBUSTNESS_ARGS),,$(GOTEST) ./tests/robustness/datacentre -count=1 -timeout 30m)
 
 planted: need-go ## bugs put into real nodes on purpose: a history must show one, and with SOAK=1 each
 	$(GOTEST) ./tests/robustness -run TestHarnessFindsPlantedBugs -count=1 -timeout 40m

@@ -57,7 +57,7 @@ func (a *autoStarter) prepareBoot() error {
 	c := a.opts.Config
 	folders := boot.Folders{
 		Ledger: a.opts.resolvePath(c.Ledger.Directory), Archives: a.opts.archiveDirs(),
-		Snapshots: a.opts.snapshotDirs(),
+		Snapshots: a.opts.snapshotDirs(), Own: a.instructionDir(),
 	}
 	if a.instruction.Task == boot.FoundTask {
 		if err := folders.DiscardUnsigned(a.ctx); err != nil {

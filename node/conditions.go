@@ -10,7 +10,7 @@ import (
 // wireConditions gives the list of conditions its sources.
 func (n *Node) wireConditions() {
 	n.conditions.Sources = []conditions.Source{
-		n.consensusConditions, n.disks.Conditions, n.cluster.CallerConditions,
+		n.consensusConditions, n.scriptConditions, n.disks.Conditions, n.cluster.CallerConditions,
 		n.endpoints.AppConditions, n.endpoints.TokenKeys.Conditions,
 	}
 	n.conditions.View = func() ledger.View {
@@ -29,4 +29,10 @@ func (n *Node) consensusConditions() []nodeapi.Condition {
 	}
 	return conditions.If(!n.cluster.HasWorkingPrimary(), frontend.CodePrimaryNotFound,
 		"knows no primary with a working quorum", "check the other nodes, and the links to them")
+}
+
+func (n *Node) scriptConditions() []nodeapi.Condition {
+	return conditions.If(n.work.interpreterProbe.Age() > folderProbeInterval, "NoInterpreter",
+		"cannot make a JavaScript interpreter",
+		"have its operator raise its limits of address space, mappings and memory")
 }

@@ -193,6 +193,8 @@ func (n *Node) initComponents() (err error) {
 	if n.rpc, n.peer, err = endpoints.Bind(n.opts.Config, n.budget.Plan.Requests); err != nil {
 		return err
 	}
+	n.rpc.FitSessions(n.opts.Limits.FitSessions)
+	n.stateDisk.TablesPerBase = n.opts.Limits.TablesPerStore
 	options, err := n.opts.identityOptions(n.rpc.Hosts())
 	if err != nil {
 		return err
@@ -294,6 +296,7 @@ func (n *Node) startReplica(origin consensus.Origin, files *chunk.Writer,
 		replica.EndRecovery() // the hook ran while there was no replica
 	}
 	n.secretSealer.Wake() // a service that this node made has its first secret now
+	n.startReplicaProbes()
 	n.goBackground(n.disks.Run)
 	n.goBackground(n.cluster.Run)
 	n.goBackground(n.keyring.Run)

@@ -14,7 +14,7 @@ import (
 
 	"concordat/governance"
 	"concordat/governance/tables"
-	"concordat/ledger/base/textfile"
+	"concordat/ledger/base/foreign"
 	"concordat/ledger/keys"
 	"concordat/node/attest"
 	"concordat/node/boot"
@@ -23,6 +23,7 @@ import (
 	"concordat/node/config"
 	"concordat/node/endpoints"
 	"concordat/node/http/frontend"
+	"concordat/node/oslimits"
 	"concordat/node/outputs"
 )
 
@@ -57,6 +58,8 @@ type Options struct {
 	// the node has its identity and sealing keys, before any script runs. A Restarter then starts
 	// no second node, and fails with a *RestartError.
 	CloseEvidence func() error
+	// Limits fit the node into those of its process. The zero value has none.
+	Limits oslimits.Plan
 	// Setback is what is known of the nodes before this one, with command.type Auto.
 	Setback boot.Setback
 }
@@ -254,12 +257,12 @@ func (e *HeldError) Error() string { return e.reason }
 // service. A node that joins uses the files that it finds.
 func (o *Options) checkLedgerDirEmpty() error {
 	dir := o.resolvePath(o.Config.Ledger.Directory)
-	entries, err := os.ReadDir(dir)
+	entries, err := foreign.ReadDir(dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("ledger.directory: %w: name a folder that is empty or does not exist",
 			err)
 	}
-	if entries = slices.DeleteFunc(entries, textfile.IsVolumeMetadata); len(entries) == 0 {
+	if len(entries) == 0 {
 		return nil
 	}
 	if !slices.ContainsFunc(entries, func(e os.DirEntry) bool {

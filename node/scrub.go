@@ -30,7 +30,7 @@ func (n *Node) newScrubber() *scrub.Scrubber {
 		},
 		Snapshots: scrub.Snapshots{
 			Dir: n.opts.snapshotDirs()[0], NewChooser: n.newSnapshotFetcher,
-			Required: n.archive != nil,
+			Required: n.archive != nil || !c.Command.Join.FetchLedger,
 		},
 		Interval: c.Ledger.ScrubInterval.Duration, Percent: c.Ledger.ScrubPercent, Log: n.opts.Log,
 	})
@@ -71,6 +71,11 @@ func (n operatorView) ObserveBackupJob(job scrub.BackupJob) (wasKnown bool) {
 		job.Last = n.state.Head().Seqno
 	}
 	return n.backup.ObserveJob(job)
+}
+
+// ObserveEmptyBackup implements operator.Node.
+func (n operatorView) ObserveEmptyBackup(job scrub.BackupJob, hasRun bool) (wasKnown bool) {
+	return n.backup.ObserveEmptyPlace(job, hasRun, n.opts.Now())
 }
 
 func (n *Node) isMember(id string) bool {

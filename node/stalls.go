@@ -3,12 +3,14 @@ package node
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"time"
 
 	"concordat/consensus"
 	"concordat/consensus/health"
+	"concordat/js-apps/runtime"
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
 	"concordat/node/capacity"
@@ -28,7 +30,9 @@ type workMonitor struct {
 	// The probes find a frozen file system while the node has nothing to write there. An idle node
 	// would otherwise count for the quorum until the next write.
 	ledgerProbe, stateProbe, snapshotsProbe consensus.Stopwatch
-	heldFlush                               heldFlush // owned by the goroutine of ticks
+	// interpreterProbe runs while no JavaScript interpreter can be made.
+	interpreterProbe consensus.Stopwatch
+	heldFlush        heldFlush // owned by the goroutine of ticks
 }
 
 // heldFlush notices that writers wait for a flush that stands still. No operation of the state's
@@ -98,6 +102,38 @@ func (n *Node) startFolderProbes() {
 	}
 }
 
+// checkLedgerFiles keeps the node from counting for entries that its next start would not find.
+func (n *Node) checkLedgerFiles(context.Context) {
+	restored, err := n.currentReplica().CheckFiles()
+	for _, name := range restored {
+		n.opts.Log.Warn("another program has removed, moved or replaced the open ledger file, which the node has written again: exclude ledger.directory from jobs that clean up files", "file", name)
+	}
+	if err != nil {
+		n.reportFatal(fmt.Errorf("ledger.directory: %w", err))
+	}
+}
+
+// probeInterpreters lets a node that can run no script count as stalled. It is then not ready, and
+// gives up the lead.
+func (n *Node) probeInterpreters(ctx context.Context) {
+	n.work.interpreterProbe.Time(func() {
+		for !runtime.CanStart() && retry.Sleep(ctx, folderProbeInterval) == nil {
+		}
+	})
+}
+
+// startReplicaProbes starts the probes of a node that takes part in consensus.
+func (n *Node) startReplicaProbes() {
+	// As with the folders' probes, a stop does not wait for a frozen file system.
+	go func() {
+		n.checkLedgerFiles(n.ctx) // which learns the folder's identity
+		retry.Every(n.ctx, folderProbeInterval, n.checkLedgerFiles)
+	}()
+	n.goBackground(func(ctx context.Context) {
+		retry.Every(ctx, folderProbeInterval, n.probeInterpreters)
+	})
+}
+
 // workAges implements consensus.Config.Ages.
 func (n *Node) workAges() (ages health.Ages) {
 	w := &n.work
@@ -108,6 +144,7 @@ func (n *Node) workAges() (ages health.Ages) {
 	if disks.State < capacity.Reserve { // otherwise operations wait for space
 		ages[health.Flush] = max(ages[health.Flush], n.state.OldestDiskOperation())
 	}
+	ages[health.Applying] = w.interpreterProbe.Age()
 	ages[health.Log] = outputs.LogBelow(n.opts.Log).StallAge()
 	return ages
 }

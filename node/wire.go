@@ -195,7 +195,7 @@ func (n *Node) clusterConfig() cluster.Config {
 		Files: cluster.Files{Ledger: append([]string{n.opts.resolvePath(c.Ledger.Directory)},
 			n.opts.archiveDirs()...), Snapshots: n.opts.snapshotDirs(),
 			Downloads: &n.downloads},
-		Archive:   n.archive,
+		Archive: n.archive, Handshakes: n.opts.Limits.Handshakes,
 		Storage:   operatorView{Node: n}.Storage,
 		HasDamage: func() bool { return n.scrubber.HasLedgerDamage() }, Suspect: n.suspectEntry,
 		Models:  func() cluster.Models { return n.endpoints.Models() },

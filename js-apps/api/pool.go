@@ -438,7 +438,7 @@ func (a *Apps) release(l *interpreterLease, o Options) {
 func (a *Apps) releaseReused(g *generation, e *reusedEntry, drop bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if drop {
+	if drop || runtime.AreScarce() {
 		g.evictReused(e)
 	}
 	e.users--
@@ -464,7 +464,7 @@ func (a *Apps) returnToPool(l *interpreterLease) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	g := l.gen
-	if g.retired || a.mu.closed {
+	if g.retired || a.mu.closed || runtime.AreScarce() {
 		return false
 	}
 	a.mu.returnCount++

@@ -104,7 +104,7 @@ func (s *Scripts) release(x idleScript) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.idle = append(s.mu.idle, x)
-	if len(s.mu.idle) > maxIdleScripts {
+	if len(s.mu.idle) > maxIdleScripts || runtime.AreScarce() {
 		s.mu.idle[0].it.close()
 		s.mu.idle = slices.Delete(s.mu.idle, 0, 1)
 	}

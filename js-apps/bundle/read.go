@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"concordat/js-apps/api"
+	"concordat/ledger/base/foreign"
 	"concordat/ledger/base/textfile"
 )
 
@@ -234,7 +235,7 @@ func isIgnoredFile(name string) bool {
 	case ".ts", ".map", ".md":
 		return true
 	}
-	return strings.HasPrefix(name, ".") || strings.HasSuffix(name, "~")
+	return strings.HasPrefix(name, ".") || strings.HasSuffix(name, "~") || foreign.IsHarmless(name)
 }
 
 func readFile(app fs.FS, name string, limit int) ([]byte, error) {

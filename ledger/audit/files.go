@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"concordat/ledger"
+	"concordat/ledger/base/foreign"
 )
 
 // chunkFile is one chunk file, as its name describes it.
@@ -103,7 +104,7 @@ func parseSeqno(s string) (ledger.Seqno, bool) {
 // listChunkFiles lists the chunk files of the directories in the order of the ledger. It leaves out
 // files that others replace, and reports them.
 func listChunkFiles(dirs []string, committedOnly bool, r *Report) ([]chunkFile, error) {
-	listings, err := listStable(dirs, os.ReadDir)
+	listings, err := listStable(dirs, foreign.ReadDir)
 	if err != nil {
 		return nil, fmt.Errorf("listing a ledger directory: %w", err)
 	}

@@ -4,10 +4,11 @@ import (
 	"errors"
 	"io"
 	"os"
-	"slices"
+	"syscall"
+	"time"
 
 	"concordat/ledger/base/atomicfile"
-	"concordat/ledger/base/textfile"
+	"concordat/ledger/base/foreign"
 )
 
 // Source is the part of a file system that reading needs.
@@ -63,8 +64,25 @@ func (osFS) Open(name string) (File, error) {
 	return wrapOSFile(os.Open(name))
 }
 
-func (osFS) Create(name string) (File, error) {
-	return wrapOSFile(os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, filePerm))
+func (osFS) Create(name string) (f File, err error) {
+	err = awaitDescriptor(func() error {
+		f, err = wrapOSFile(os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, filePerm))
+		return err
+	})
+	return f, err
+}
+
+// awaitDescriptor repeats a step for some seconds while the process has no descriptor left. That
+// passes, whereas a writer stops for good.
+func awaitDescriptor(step func() error) (err error) {
+	const attempts, delay = 200, 25 * time.Millisecond
+	for range attempts {
+		if err = step(); !errors.Is(err, syscall.EMFILE) && !errors.Is(err, syscall.ENFILE) {
+			break
+		}
+		time.Sleep(delay)
+	}
+	return err
 }
 
 func (osFS) OpenWrite(name string) (File, error) {
@@ -76,8 +94,7 @@ func (osFS) Rename(from, to string) error { return os.Rename(from, to) }
 func (osFS) Remove(name string) error     { return os.Remove(name) }
 
 func (osFS) List(dir string) ([]string, error) {
-	entries, err := os.ReadDir(dir)
-	entries = slices.DeleteFunc(entries, textfile.IsVolumeMetadata)
+	entries, err := foreign.ReadDir(dir)
 	names := make([]string, len(entries))
 	for i, e := range entries {
 		names[i] = e.Name()
@@ -85,7 +102,9 @@ func (osFS) List(dir string) ([]string, error) {
 	return names, err
 }
 
-func (osFS) SyncDir(dir string) error { return atomicfile.SyncDir(dir) }
+func (osFS) SyncDir(dir string) error {
+	return awaitDescriptor(func() error { return atomicfile.SyncDir(dir) })
+}
 
 // osFile is an *os.File that syncs only data where the system can do that.
 type osFile struct{ *os.File }

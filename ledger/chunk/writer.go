@@ -36,12 +36,13 @@ type Options struct {
 // Writer owns the chunk files of one directory.
 //
 // One goroutine calls Append, Commit, Truncate, EndRecovery, Wait and Close. Any goroutine may call
-// ReadEntry and Sync; one Sync runs at a time.
+// ReadEntry, CheckFiles and Sync; one Sync runs at a time.
 //
 // The first disk error stops the writer permanently: the content of the disk is then unknown, and
 // acknowledging anything more would be a guess. Only a full disk can be waited for, see OnDiskFull.
 type Writer struct {
 	fs     FS
+	watch  *watchedFS // is below fs
 	dir    string
 	noSync bool
 	syncMu sync.Mutex // held by the running Sync
@@ -154,7 +155,8 @@ func newWriter(dir string, o Options) (*Writer, error) {
 	if w.fs == nil {
 		w.fs = OS
 	}
-	w.fs = retryingFS{w.fs, &w.diskFull}
+	w.watch = &watchedFS{FS: w.fs, dir: dir, files: map[string]*watchedFile{}}
+	w.fs = retryingFS{w.watch, &w.diskFull}
 	w.committed = w.next - 1
 	w.mu.recovery = o.Recovery
 	w.mu.completed.src = w.fs
@@ -489,6 +491,7 @@ func (w *Writer) truncateChunk(c *openChunk, to ledger.Seqno) error {
 // Close waits for the background, and closes the open files without completing or syncing them.
 func (w *Writer) Close() error {
 	waitClosed(w.backgroundDone)
+	w.watch.close()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var errs []error

@@ -110,7 +110,7 @@ func pebbleOptions(b *Base, o Options, fs vfs.FS) *pebble.Options {
 		FormatMajorVersion:          pebble.FormatNewest,
 		MemTableSize:                o.MemTableBytes,
 		MemTableStopWritesThreshold: 4,
-		MaxOpenFiles:                maxOpenFiles,
+		MaxOpenFiles:                cmp.Or(b.disk.TablesPerBase, maxOpenFiles),
 		L0CompactionThreshold:       maxL0Tables,
 		MaxManifestFileSize:         maxManifestBytes,
 		// WriteDelay slows the flusher long before. It spares the loading of a snapshot.

@@ -9,6 +9,8 @@ import (
 	"regexp"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"concordat/ledger/base/foreign"
 )
 
 // hostFS is the untrusted disk. It has only the methods that the spill needs, so that a test can
@@ -61,7 +63,7 @@ func openDir(dir string) (*hostDir, error) {
 
 // listSpillFiles returns the spill files of a directory that must hold nothing else.
 func listSpillFiles(dir string) (names []string, err error) {
-	entries, err := os.ReadDir(dir)
+	entries, err := foreign.ReadDir(dir)
 	if err != nil {
 		return nil, err
 	}

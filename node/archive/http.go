@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"time"
 
+	"concordat/ledger/base/dial"
 	"concordat/ledger/base/retry"
 	"concordat/ledger/base/silence"
 )
@@ -36,7 +37,7 @@ func newTransport() *http.Transport {
 		DisableCompression: true, MaxResponseHeaderBytes: maxHeaderBytes,
 		MaxIdleConnsPerHost: maxReads, IdleConnTimeout: idleTimeout,
 		TLSHandshakeTimeout: requestTimeout,
-		DialContext:         (&net.Dialer{Timeout: requestTimeout}).DialContext,
+		DialContext:         dial.Dialer{Timeout: requestTimeout}.DialContext,
 	}
 }
 

@@ -89,6 +89,8 @@ type Answer struct {
 	// Stuck: the folder of its ledger hangs, or it is among the causes why its primary lacks a
 	// working quorum. It would be of no use to a successor.
 	Stuck bool `json:"stuck,omitempty"`
+	// Idle: it joins, and has lately fetched nothing, or nothing since an attempt that failed.
+	Idle bool `json:"idle,omitempty"`
 	// Retired: it has left the group of that service, and so knows nothing of its present.
 	Retired bool `json:"retired,omitempty"`
 	// HasQuorum: its successor has a quorum of seats.

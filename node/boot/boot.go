@@ -106,6 +106,10 @@ type Boot struct {
 	retired   []string // ids of the nodes that the disk's ledger has retired
 
 	savedHints string // what saveHints last wrote
+	// memo is what the file has, and memoService the service for which this node has written it.
+	memo        memo
+	memoService string
+	unresolved  error // about a name of the last poll
 }
 
 // New returns the Boot of a node that has not read its disk.
@@ -194,8 +198,8 @@ func (b *Boot) Run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		b.update(func(s *Self) { v.Report(&s.Answer) })
 		timers.Advance(time.Now(), v)
+		b.update(func(s *Self) { v.Report(&s.Answer) })
 		if err := b.carryOut(ctx, Decide(v)); err != nil {
 			return err
 		}
@@ -225,7 +229,7 @@ func (b *Boot) observe(ctx context.Context) *View {
 		b.cfg.Node.KeepCertificate(self.ServiceCert)
 	}
 	if self.isServing() {
-		b.saveHints(self.Address)
+		b.remember(self)
 		return v
 	}
 	addresses := slices.Concat([]string{self.Target, b.cfg.Target}, b.addresses,
@@ -243,6 +247,7 @@ func (b *Boot) observe(ctx context.Context) *View {
 	addresses = slices.DeleteFunc(slices.Compact(addresses), func(a string) bool {
 		return a == "" || a == self.Address
 	})
+	b.unresolved = findUnresolved(addresses)
 	for _, r := range pollNodes(ctx, addresses) {
 		// A retired node may run an earlier release, or have been cut off before it learnt of that.
 		r.Retired = r.Retired || slices.Contains(b.retired, r.Node)
@@ -261,6 +266,9 @@ func (b *Boot) verified(r *response, self *Self) Seen {
 	}
 	b.trust.own, b.trust.previous = self.Service, self.Position.Service
 	b.trust.named = b.cfg.Node.NamedCertificates() // the operator may bring it at any time
+	if !self.hasOpenedLedger() {                   // which would have the authority
+		b.trust.named = append(b.trust.named, b.memo.authoritiesFor(b.trust.named)...)
+	}
 	if err := b.trust.verify(r); err != nil {
 		r.Doubt = err.Error()
 	} else {
@@ -270,6 +278,9 @@ func (b *Boot) verified(r *response, self *Self) Seen {
 }
 
 func (b *Boot) carryOut(ctx context.Context, d Decision) error {
+	if d.Action == Wait && b.unresolved != nil {
+		d.Reason += "; " + b.unresolved.Error()
+	}
 	reason := escape.Line(d.Reason)
 	if d.Action == GiveUp {
 		return &GaveUpError{reason, d.Refusal}
@@ -364,7 +375,9 @@ func (b *Boot) surveyDisk(ctx context.Context) {
 		b.trust.authority, _ = keys.ParseCertPEM([]byte(row.Cert)) // nil if it is none
 	}
 	seats, err := tables.InheritedSeats(tx)
-	b.addresses, b.retired = b.cfg.Folders.readHints(), listRetired(tx)
+	b.memo, b.retired = b.cfg.Folders.readMemo(), listRetired(tx)
+	b.addresses = slices.DeleteFunc(append(b.cfg.Folders.readHints(), b.memo.Addresses...),
+		func(address string) bool { return address == b.base.Load().Address })
 	if d.err = cmp.Or(d.err, err); d.err != nil {
 		b.addresses = append(b.addresses, d.files.salvageAddresses(ctx)...)
 	}
@@ -419,7 +432,7 @@ func (b *Boot) ledgerObstacle(d *Disk) string {
 		return "it has no ledger, and knows no other node: name one as command.join.target_rpc_address, or to found a service, name command.start.members, empty ledger.directory and remove command.service_certificate_file"
 	case errors.Is(d.err, errNoLedger):
 		return fmt.Sprintf("it has no ledger, and waits for an open service at %s",
-			cmp.Or(b.cfg.Target, strings.Join(b.addresses, ", ")))
+			cmp.Or(b.cfg.Target, strings.Join(slices.Compact(slices.Sorted(slices.Values(b.addresses))), ", ")))
 	case d.isUnopened() && b.cfg.IsFounder:
 		return "its service was never opened: it goes on with the other nodes, or founds the service again once they wait too: start them"
 	case d.isUnopened():

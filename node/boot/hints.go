@@ -30,19 +30,24 @@ func (f *Folders) readHints() (addresses []string) {
 	return addresses
 }
 
-// saveHints writes the file when the addresses of the other seats have changed.
-func (b *Boot) saveHints(own string) {
+// remember keeps the hints and the memo of a serving node current.
+func (b *Boot) remember(self *Self) {
 	tx := b.cfg.Node.BeginTx()
 	if tx == nil {
 		return
 	}
-	seats, err := tables.InheritedSeats(tx)
-	tx.Release()
-	if err != nil {
-		return
+	defer tx.Release()
+	if rows, err := tables.InheritedSeats(tx); err == nil {
+		seats := listSeats(rows)
+		b.saveHints(seats, self.Address)
+		b.saveMemo(tx, seats, self.Service)
 	}
+}
+
+// saveHints writes the file when the addresses of the other seats have changed.
+func (b *Boot) saveHints(seats []Seat, own string) {
 	var text strings.Builder
-	for _, seat := range listSeats(seats) {
+	for _, seat := range seats {
 		if seat.Address != own {
 			text.WriteString(seat.Address + "\n")
 		}
@@ -50,7 +55,7 @@ func (b *Boot) saveHints(own string) {
 	if text.String() == b.savedHints {
 		return
 	}
-	err = outputs.Write(chunk.OS, b.cfg.Folders.hintsPath(), []byte(text.String()), 0)
+	err := outputs.Write(chunk.OS, b.cfg.Folders.hintsPath(), []byte(text.String()), 0)
 	if err == nil { // the next poll retries, and the ledger's writer reports a broken disk
 		b.savedHints = text.String()
 	}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"concordat/ledger/base/dial"
 	"concordat/ledger/base/silence"
 	"concordat/ledger/keys"
 	"concordat/node/nodeapi"
@@ -76,4 +77,14 @@ func probeNetwork(ctx context.Context, address string) (*response, error) {
 		r.Service, r.ServiceCert = lineage.KeyOf(network.Cert), network.Cert
 	}
 	return r, nil
+}
+
+// findUnresolved says why the first address whose name has no answer cannot be polled.
+func findUnresolved(addresses []string) error {
+	for _, address := range addresses {
+		if err := dial.Unresolved(address); err != nil {
+			return err
+		}
+	}
+	return nil
 }

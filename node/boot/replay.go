@@ -29,6 +29,8 @@ type Folders struct {
 	Ledger    string
 	Archives  []string // read-only ledger directories
 	Snapshots []string
+	// Own has command.service_certificate_file. It outlasts the loss of the ledger's disk.
+	Own string
 }
 
 // replay is a version of the ledger that was read. Its caller must close state.

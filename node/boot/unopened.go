@@ -13,7 +13,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/base/textfile"
+	"concordat/ledger/base/foreign"
 	"concordat/ledger/chunk"
 	"concordat/ledger/prefix"
 )
@@ -103,12 +103,12 @@ func (b *Boot) prepareNextAttempt() error {
 func (f *Folders) discard() error {
 	dir := f.Ledger
 	files, errFiles := listFiles(dir)
-	entries, err := os.ReadDir(dir)
+	entries, err := foreign.ReadDir(dir)
 	err = errors.Join(err, errFiles)
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
 		isLedger := slices.ContainsFunc(files, func(l file) bool { return l.path == path })
-		if err == nil && !isLedger && !textfile.IsVolumeMetadata(e) {
+		if err == nil && !isLedger {
 			err = os.RemoveAll(path)
 		}
 	}

@@ -87,6 +87,8 @@ type Elapsed struct {
 	// Stalled is how long its successor has kept others from trying, since its last new seat or
 	// approval, or the last piece that this node fetched.
 	Stalled time.Duration
+	// NoPiece is the time since it began to join, or has last fetched a piece.
+	NoPiece time.Duration
 }
 
 // View is the input of Decide.
@@ -99,7 +101,7 @@ type View struct {
 
 // Timers measures Elapsed for one node, from its keys to its next restart. The zero value is ready.
 type Timers struct {
-	boot, noQuorum, primary, busy, progress, last time.Time
+	boot, noQuorum, primary, busy, progress, piece, last time.Time
 	// gains counts the seats, approvals and fetched pieces at the last decision.
 	gains   int
 	fetched int // the pieces among them
@@ -108,7 +110,7 @@ type Timers struct {
 // Advance sets v.Elapsed. It must be called before each decision.
 func (t *Timers) Advance(now time.Time, v *View) {
 	if t.boot.IsZero() {
-		*t = Timers{now, now, now, now, now, now, 0, 0}
+		*t = Timers{now, now, now, now, now, now, now, 0, 0}
 	}
 	if v.Self.Phase != Waiting || !v.canGatherQuorum() {
 		t.noQuorum = now
@@ -117,6 +119,9 @@ func (t *Timers) Advance(now time.Time, v *View) {
 		t.primary = t.primary.Add(now.Sub(t.last))
 	}
 	t.last = now
+	if v.Self.Phase != Joining || v.Self.Fetched > t.fetched {
+		t.piece = now
+	}
 	// A download can fill a thin link, so that no probe gets through.
 	isOnlyFetching := len(v.Seen) == 0 && v.Self.Fetched > t.fetched
 	if t.fetched = v.Self.Fetched; v.Self.Service == "" || v.hasPrimary() || isOnlyFetching {
@@ -132,7 +137,7 @@ func (t *Timers) Advance(now time.Time, v *View) {
 	t.gains = gains
 	v.Elapsed = Elapsed{
 		now.Sub(t.boot), now.Sub(t.noQuorum), now.Sub(t.primary), now.Sub(t.busy),
-		now.Sub(t.progress),
+		now.Sub(t.progress), now.Sub(t.piece),
 	}
 }
 
@@ -143,12 +148,17 @@ func (v *View) Add(s Seen) {
 	}
 }
 
+// idleAfter is longer than a node needs for one piece, also on a thin link.
+const idleAfter = time.Minute
+
 // Report writes what the node has learnt from this poll into the answer that it gives others.
 func (v *View) Report(a *Answer) {
 	a.Hears = make([]string, len(v.Seen))
 	for i := range v.Seen {
 		a.Hears[i] = v.Seen[i].Node
 	}
+	a.Idle = v.Self.Phase == Joining &&
+		(v.Elapsed.NoPiece > idleAfter || v.Self.Fetched == 0 && v.Self.Refusal.Reason != "")
 	a.Unopened.HasEnded = a.Unopened.Service != "" && !v.mayHaveOpened()
 }
 

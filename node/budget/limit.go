@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"concordat/node/oslimits"
 )
 
 // unknownMemory is assumed of a machine that tells nothing.
@@ -34,7 +36,7 @@ func readPlan(files fs.FS, soft int64) Plan {
 // readHardLimit returns the least of the machine's memory, the limits of this process's control
 // groups, and its limit of data; math.MaxInt64 if none is known.
 func readHardLimit(files fs.FS) int64 {
-	lowest := readDataLimit(files)
+	lowest := oslimits.ReadData(files)
 	text, _ := fs.ReadFile(files, "proc/meminfo") // only Linux has these files
 	var kilobytes int64
 	if _, err := fmt.Sscanf(string(text), "MemTotal: %d kB", &kilobytes); err == nil {
@@ -49,27 +51,12 @@ func readHardLimit(files fs.FS) int64 {
 	return lowest
 }
 
-// readDataLimit returns RLIMIT_DATA, which `ulimit -d` and systemd's LimitDATA set.
-func readDataLimit(files fs.FS) int64 {
-	text, _ := fs.ReadFile(files, "proc/self/limits")
-	_, line, _ := strings.Cut(string(text), "Max data size")
-	var bytes int64
-	if _, err := fmt.Sscan(line, &bytes); err != nil {
-		return math.MaxInt64
-	}
-	return bytes
-}
-
 // cgroupLimitFiles names the files with the limits of this process's control group and of those
 // above it.
 func cgroupLimitFiles(files fs.FS) []string {
-	const groups = "sys/fs/cgroup"
-	names := []string{groups + "/memory.max", groups + "/memory/memory.limit_in_bytes"}
-	text, _ := fs.ReadFile(files, "proc/self/cgroup")
-	if own, ok := strings.CutPrefix(strings.TrimSpace(string(text)), "0::/"); ok {
-		for dir := path.Clean(own); dir != "." && dir != "/"; dir = path.Dir(dir) {
-			names = append(names, path.Join(groups, dir, "memory.max"))
-		}
+	names := []string{"sys/fs/cgroup/memory/memory.limit_in_bytes"}
+	for _, group := range oslimits.ControlGroups(files) {
+		names = append(names, path.Join(group, "memory.max"))
 	}
 	return names
 }

@@ -178,7 +178,7 @@ func (c *Client) At(url string) *Client {
 func newTransport(conf *tls.Config) *http.Transport {
 	return &http.Transport{
 		TLSClientConfig: conf, MaxIdleConnsPerHost: maxIdleConnections,
-		IdleConnTimeout: idleTimeout, ForceAttemptHTTP2: true, DialContext: dial,
+		IdleConnTimeout: idleTimeout, ForceAttemptHTTP2: true, DialContext: dialNode,
 	}
 }
 

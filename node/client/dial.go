@@ -20,6 +20,7 @@ import (
 
 	"golang.org/x/net/proxy"
 
+	"concordat/ledger/base/dial"
 	"concordat/node/client/shortcut"
 )
 
@@ -29,8 +30,8 @@ const maxProxyResponseBytes = 64 << 10
 // proxyFor is a variable for tests, since net/http reads the environment only once.
 var proxyFor = http.ProxyFromEnvironment
 
-// dial returns a connection to HOST:PORT. Loopback is never reached through a proxy.
-func dial(ctx context.Context, network, address string) (net.Conn, error) {
+// dialNode returns a connection to HOST:PORT. Loopback is never reached through a proxy.
+func dialNode(ctx context.Context, network, address string) (net.Conn, error) {
 	if conn := shortcut.Dial(ctx, address); conn != nil {
 		return conn, nil
 	}
@@ -40,7 +41,7 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 		return nil, errors.New("HTTPS_PROXY: want http://HOST:PORT") // it may have a password
 	}
 	if via == nil || isLoopback(target.Hostname()) {
-		return new(net.Dialer).DialContext(ctx, network, address)
+		return dial.Context(ctx, network, address)
 	}
 	ctx, cancel := context.WithTimeout(ctx, silenceTimeout)
 	defer cancel()
@@ -57,26 +58,13 @@ func isLoopback(host string) bool {
 	return strings.HasSuffix("."+name, ".localhost") || net.ParseIP(host).IsLoopback()
 }
 
-// dialTLS is dial with a handshake.
+// dialTLS is dialNode with a handshake.
 func dialTLS(ctx context.Context, conf *tls.Config, network, address string) (*tls.Conn, error) {
-	conn, err := dial(ctx, network, address)
+	conn, err := dialNode(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
-	return handshake(ctx, conn, conf, (&url.URL{Host: address}).Hostname())
-}
-
-// handshake closes the connection if it fails.
-func handshake(ctx context.Context, conn net.Conn, conf *tls.Config,
-	host string) (*tls.Conn, error) {
-	conf = conf.Clone()
-	conf.ServerName = host
-	secured := tls.Client(conn, conf)
-	if err := secured.HandshakeContext(ctx); err != nil {
-		_ = conn.Close() // the handshake's error is the cause
-		return nil, err
-	}
-	return secured, nil
+	return dial.Handshake(ctx, conn, conf, (&url.URL{Host: address}).Hostname())
 }
 
 func dialProxy(ctx context.Context, via *url.URL, address string) (net.Conn, error) {
@@ -84,10 +72,11 @@ func dialProxy(ctx context.Context, via *url.URL, address string) (net.Conn, err
 	if port == "" {
 		return dialSOCKS(ctx, via, address)
 	}
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp",
+	conn, err := dial.Context(ctx, "tcp",
 		net.JoinHostPort(via.Hostname(), cmp.Or(via.Port(), port)))
 	if err == nil && via.Scheme == "https" {
-		conn, err = handshake(ctx, conn, &tls.Config{MinVersion: tls.VersionTLS12}, via.Hostname())
+		conf := &tls.Config{MinVersion: tls.VersionTLS12}
+		conn, err = dial.Handshake(ctx, conn, conf, via.Hostname())
 	}
 	if err != nil {
 		return nil, err
@@ -105,7 +94,7 @@ func dialProxy(ctx context.Context, via *url.URL, address string) (net.Conn, err
 }
 
 func dialSOCKS(ctx context.Context, via *url.URL, address string) (net.Conn, error) {
-	d, _ := proxy.FromURL(via, proxy.Direct) // nil for an unknown scheme
+	d, _ := proxy.FromURL(via, dial.Dialer{}) // nil for an unknown scheme
 	socks, ok := d.(proxy.ContextDialer)
 	if !ok {
 		return nil, errors.New("want http://, https:// or socks5://")

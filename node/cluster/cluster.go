@@ -66,6 +66,8 @@ type Config struct {
 	Issuer func() (keys.Issuer, error)
 	// Files has the folders of the ledger and its snapshots.
 	Files Files
+	// Handshakes, unless 0, bounds the connections of peers that are not authenticated yet.
+	Handshakes int
 	// Archive has old ledger files; nil if there is none.
 	Archive *archive.Archive
 	// Storage returns this node's report on its files.
@@ -170,7 +172,7 @@ func New(cfg Config) (*Cluster, error) {
 	})
 	c.manager = peer.New(peer.Config{
 		Identity: identity, Evidence: cfg.Verifiers, Log: cfg.Log, Admit: c.admitPeerOrJoiner,
-		Deliver: c.deliverRaftMessage,
+		Deliver: c.deliverRaftMessage, Limits: peer.Limits{Handshakes: cfg.Handshakes},
 		Unreachable: func(to uint64) {
 			if r := cfg.Ledger(); r != nil {
 				r.Unreachable(to)

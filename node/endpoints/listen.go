@@ -38,6 +38,15 @@ func (l Listeners) Close() {
 	}
 }
 
+// FitSessions lowers the caps of all interfaces, before they serve. The node's row keeps the
+// configured ones, or the node would lose its seat.
+func (l Listeners) FitSessions(fit func(configured int) int) {
+	for _, i := range l {
+		caps := &i.iface.Limits
+		caps.SoftCap, caps.HardCap = fit(caps.SoftCap), fit(caps.HardCap)
+	}
+}
+
 // Hosts returns the names by which clients connect to this node.
 func (l Listeners) Hosts() (list []string) {
 	for _, i := range l {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"slices"
 	"testing"
 	"time"
 
@@ -374,4 +375,17 @@ func TestAFolderThatHangsIsReported(t *testing.T) {
 	n.round()
 	fixture.Equal(t, hangs, 2)
 	fixture.Equal(t, w.status().Nodes[2].DiskError, false, "afterwards")
+}
+
+func TestAFileThatIsCutOrReplacedIsWrittenAgainInTheNextRound(t *testing.T) {
+	w := newEnabledWorld(t)
+	good := w.currentFile()
+	for _, content := range [][]byte{
+		nil, good.content[:len(good.content)-1], append(slices.Clone(good.content), 0),
+		make([]byte, len(good.content)),
+	} {
+		w.leader().putFile(sealedFile{good.name, content})
+		w.leader().round()
+		w.storedRings()
+	}
 }

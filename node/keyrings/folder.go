@@ -1,6 +1,7 @@
 package keyrings
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -23,8 +24,7 @@ type folder struct {
 	fs  chunk.FS
 	dir string
 
-	// verified has the time at which each good file is read again.
-	verified map[keyring.Name]time.Time
+	verified map[keyring.Name]goodFile
 	damaged  []keyring.Name
 	// foreign are the files of other services, which are neither read nor removed.
 	foreign []keyring.Name
@@ -43,7 +43,7 @@ func (f *folder) path(name string) string { return filepath.Join(f.dir, name) }
 func (f *folder) scan(record keyring.Record, now time.Time) (readErr error) {
 	entries, err := f.fs.List(f.dir)
 	before := f.verified
-	f.verified, f.damaged = map[keyring.Name]time.Time{}, nil
+	f.verified, f.damaged = map[keyring.Name]goodFile{}, nil
 	f.foreign, f.unfinished = nil, nil
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("keyring.directory cannot be listed: %w", err)
@@ -55,7 +55,7 @@ func (f *folder) scan(record keyring.Record, now time.Time) (readErr error) {
 			f.foreign = append(f.foreign, name)
 		case entry != name.String():
 			f.unfinished = append(f.unfinished, entry)
-		case now.Before(before[name]):
+		case now.Before(before[name].due) && f.hasEnd(name, before[name]):
 			f.verified[name] = before[name]
 		default:
 			readErr = cmp.Or(f.verify(name, now), readErr)
@@ -82,7 +82,7 @@ func (f *folder) nameOf(entry string) (keyring.Name, bool) {
 func (f *folder) verify(name keyring.Name, now time.Time) error {
 	file, err := f.read(name)
 	if err == nil {
-		f.markVerified(name, len(file), now)
+		f.markVerified(name, file, now)
 		return nil
 	}
 	if f.damaged = append(f.damaged, name); errors.Is(err, keyring.ErrDamaged) {
@@ -98,8 +98,30 @@ func (f *folder) checkNoForeign() error {
 	return fmt.Errorf("keyring.directory also has keyring_%s_* of another service, which stays: give each node a folder of its own", f.foreign[0].ID)
 }
 
-func (f *folder) markVerified(name keyring.Name, size int, now time.Time) {
-	f.verified[name] = now.Add(scrubsPerRewrite * rewriteInterval(size))
+// goodFile is what is remembered of a verified file.
+type goodFile struct {
+	due  time.Time // when it is read again
+	size int64
+	end  [16]byte // its last bytes
+}
+
+func (f *folder) markVerified(name keyring.Name, content []byte, now time.Time) {
+	size := len(content)
+	good := goodFile{due: now.Add(scrubsPerRewrite * rewriteInterval(size)), size: int64(size)}
+	copy(good.end[:], content[size-len(good.end):]) // a keyring's header is longer
+	f.verified[name] = good
+}
+
+// hasEnd reports whether a file still ends as it did. One that was cut or replaced does not.
+func (f *folder) hasEnd(name keyring.Name, good goodFile) bool {
+	in, err := f.fs.Open(f.path(name.String()))
+	if err != nil {
+		return false
+	}
+	defer in.Close()
+	var end [len(good.end) + 1]byte
+	n, _ := in.ReadAt(end[:], good.size-int64(len(good.end))) // it meets the end of the file
+	return bytes.Equal(end[:n], good.end[:])
 }
 
 // read returns a verified file. Any goroutine may call it.
@@ -147,7 +169,7 @@ func (f *folder) replaceAll(file sealedFile, now time.Time) error {
 			return fmt.Errorf("keyring.directory cannot be written: %w", err)
 		}
 		f.durable = file.name
-		f.markVerified(file.name, len(file.content), now)
+		f.markVerified(file.name, file.content, now)
 	}
 	if err := f.removeOthers(file.name); err != nil {
 		return fmt.Errorf("an older file in keyring.directory cannot be removed: %w", err)

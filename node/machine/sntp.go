@@ -8,8 +8,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"net"
 	"time"
+
+	"concordat/ledger/base/dial"
 )
 
 // The offsets of a packet's fields, and their values. The first byte has leap, version and mode.
@@ -23,11 +24,7 @@ const (
 	maxStratum                = 15
 )
 
-const (
-	// lookupTimeout lets the resolver get to the last of three name servers.
-	lookupTimeout   = 12 * time.Second
-	responseTimeout = 3 * time.Second
-)
+const responseTimeout = 3 * time.Second
 
 var errKissOfDeath = errors.New("the server refuses the request")
 
@@ -40,7 +37,7 @@ type timeSample struct{ offset, uncertainty time.Duration }
 
 // fetchTime sends one request, from a new port.
 func fetchTime(address string, timeout time.Duration) (timeSample, error) {
-	conn, err := net.DialTimeout("udp4", address, lookupTimeout)
+	conn, err := dial.Dialer{}.Dial("udp4", address)
 	if err != nil {
 		return timeSample{}, err
 	}

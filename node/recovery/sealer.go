@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"concordat/ledger"
+	"concordat/ledger/base/retry"
 	"concordat/ledger/secret"
 )
 
@@ -25,9 +25,9 @@ type SecretSealer struct {
 	wake, wakeEarly   chan struct{}
 
 	// mu is held while a file is written. It guards what the last file of each kind has.
-	mu           sync.Mutex
-	lastingStart ledger.Seqno
-	early        secret.Link
+	mu             sync.Mutex
+	lasting, early secret.Link
+	service        string // of lasting
 }
 
 // NewSecretSealer returns a SecretSealer that does nothing before Run and RunEarly.
@@ -59,7 +59,29 @@ func signal(c chan struct{}) {
 const sealRetryDelay = 10 * time.Second
 
 // Run writes the lasting files until ctx ends.
-func (k *SecretSealer) Run(ctx context.Context) { k.repeat(ctx, k.wake, k.sealCommitted) }
+func (k *SecretSealer) Run(ctx context.Context) {
+	var checks sync.WaitGroup
+	defer checks.Wait()
+	checks.Go(func() { retry.Every(ctx, checkInterval, k.checkLasting) })
+	k.repeat(ctx, k.wake, k.sealCommitted)
+}
+
+// checkInterval is the time between two looks at the lasting file.
+const checkInterval = 2 * time.Second
+
+// checkLasting writes the lasting file again if the next start could not open it.
+func (k *SecretSealer) checkLasting(context.Context) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.lasting.Secret == nil {
+		return
+	}
+	_, fault := k.Vault.Open(k.service, k.lasting.Start)
+	if fault != nil && k.Vault.Store(k.service, k.lasting) == nil { // else `status` tells
+		k.Log.Warn("the sealed ledger secret was lost, and is sealed again: check its storage",
+			"because", fault)
+	}
+}
 
 // RunEarly writes the early files until ctx ends. It never waits for a commit.
 func (k *SecretSealer) RunEarly(ctx context.Context) { k.repeat(ctx, k.wakeEarly, k.sealLatest) }
@@ -69,16 +91,16 @@ func (k *SecretSealer) RunEarly(ctx context.Context) { k.repeat(ctx, k.wakeEarly
 func (k *SecretSealer) repeat(ctx context.Context, wake chan struct{},
 	seal func(context.Context) error) {
 	for {
-		retry := (<-chan time.Time)(nil)
+		again := (<-chan time.Time)(nil)
 		if err := seal(ctx); err != nil && ctx.Err() == nil {
 			k.Log.Warn("output_files.sealed_ledger_secret_location: the newest ledger secret is not sealed; until it is, a recovery needs the members' shares", "err", err)
-			retry = time.After(sealRetryDelay)
+			again = time.After(sealRetryDelay)
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-wake:
-		case <-retry:
+		case <-again:
 		}
 	}
 }
@@ -87,13 +109,13 @@ func (k *SecretSealer) sealCommitted(ctx context.Context) error {
 	service, l, err := k.committed(ctx)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if err != nil || l == nil || l.Start == k.lastingStart {
+	if err != nil || l == nil || l.Start == k.lasting.Start {
 		return err
 	}
 	if err := k.Vault.Store(service, *l); err != nil {
 		return err
 	}
-	k.lastingStart = l.Start
+	k.lasting, k.service = *l, service
 	k.Vault.pruneEarly(l.Start)
 	k.Log.Info("the newest ledger secret is sealed for this machine", "from", l.Start,
 		"folder", k.Vault.Dir)
@@ -104,7 +126,7 @@ func (k *SecretSealer) sealLatest(ctx context.Context) error {
 	service, l, err := k.latest(ctx)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if err != nil || l == nil || l.Start <= k.lastingStart || isSameLink(k.early, *l) {
+	if err != nil || l == nil || l.Start <= k.lasting.Start || isSameLink(k.early, *l) {
 		return err
 	}
 	if err := k.Vault.storeEarly(service, *l); err != nil {

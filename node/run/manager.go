@@ -22,7 +22,7 @@ func (p *Process) notifyManager(state string) error {
 	if name == "" {
 		return nil
 	}
-	c, err := net.Dial("unixgram", name)
+	c, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: name, Net: "unixgram"})
 	if err == nil {
 		_, err = c.Write([]byte(state))
 		err = errors.Join(err, c.Close())

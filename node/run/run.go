@@ -75,6 +75,10 @@ func newLogger(out *outputs.Log, format string, level slog.Level) *slog.Logger {
 func (p *Process) runNode(ctx context.Context, c *config.Node, out *outputs.Log,
 	log *slog.Logger) error {
 	LimitHeap(budget.ProcessPlan())
+	limits, err := applyLimits(c, log)
+	if err != nil {
+		return p.markPermanent(err)
+	}
 	machine, err := p.openPlatform(ctx, c, log)
 	if err != nil {
 		return err
@@ -96,7 +100,7 @@ func (p *Process) runNode(ctx context.Context, c *config.Node, out *outputs.Log,
 		Config: c, Dir: ".", Platform: machine.Provider, Sealer: machine.Sealer,
 		Verifiers: p.Verifiers, Log: log, Now: clock.Wall, Random: rand.Reader,
 		Version: Version, App: p.App, Observe: p.Observe, ReadDisk: p.readDisk,
-		Builtins: p.Builtins,
+		Builtins: p.Builtins, Limits: limits,
 	})
 	if err != nil {
 		return p.classifyStartError(err)

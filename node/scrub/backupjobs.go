@@ -3,6 +3,7 @@ package scrub
 import (
 	"context"
 	"slices"
+	"time"
 )
 
 // BackupJob is how far one backup of an organisation reaches, as that organisation reports.
@@ -13,6 +14,8 @@ type BackupJob struct {
 	// IsRetired means that the backup was given up at Last. The record stays, because another node
 	// may still have the report of an earlier run.
 	IsRetired bool `json:"retired,omitempty"`
+	// LostAt is when a run last found its place empty, in seconds since 1970; 0 for never.
+	LostAt int64 `json:"lost_at,omitempty"`
 }
 
 // IsSameJob reports whether two records are about one backup.
@@ -25,13 +28,27 @@ func (b *Backup) ObserveJob(job BackupJob) (wasKnown bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if i := slices.IndexFunc(b.jobs, job.IsSameJob); i >= 0 {
-		wasKnown = !b.jobs[i].IsRetired
+		if wasKnown = !b.jobs[i].IsRetired; wasKnown {
+			job.LostAt = max(job.LostAt, b.jobs[i].LostAt)
+		}
 		b.jobs = slices.Delete(b.jobs, i, i+1)
 	}
 	if b.jobs = append(b.jobs, job); len(b.jobs) > MaxListed {
 		b.jobs = slices.DeleteFunc(b.jobs, leastNeeded(b.jobs).IsSameJob)
 	}
 	return wasKnown
+}
+
+// ObserveEmptyPlace records that a job has found its backup gone. It does nothing for a first run.
+// hasRun is the job's own word that this is none.
+func (b *Backup) ObserveEmptyPlace(job BackupJob, hasRun bool, now time.Time) (wasKnown bool) {
+	jobs := b.Jobs()
+	i := slices.IndexFunc(jobs, job.IsSameJob)
+	if i >= 0 && jobs[i].IsRetired || i < 0 && !hasRun {
+		return false
+	}
+	job.LostAt = now.Unix()
+	return b.ObserveJob(job)
 }
 
 // leastNeeded returns a job of the organisation that has most, so that none can push out the

@@ -18,10 +18,6 @@ import (
 // stagingDir is the folder in the ledger directory that has a copy until it is verified.
 const stagingDir = "mending"
 
-// unusableSuffix marks a file that was replaced. One named .ignored would count as evidence of what
-// a recovery left out, and could overwrite such evidence.
-const unusableSuffix = ".unusable"
-
 var (
 	errNoCopy    = errors.New("no node, read-only directory or archive has a good copy")
 	errDiskLow   = errors.New("the disk has less free than ledger.free_space_warning")
@@ -139,7 +135,7 @@ func appendToFile(w *chunk.Writer, first ledger.Seqno, raw []byte) error {
 // install moves a verified file into the ledger directory. The bad one gets another name.
 func (l *Ledger) install(staging string, name chunk.Name) error {
 	path := filepath.Join(l.Dirs[0], name.String())
-	err := l.FS.Rename(path, path+unusableSuffix)
+	err := l.FS.Rename(path, path+chunk.UnusableSuffix)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -49,7 +49,8 @@ type Scrubber struct {
 	pacer    pacer
 	queue    []File // the rest of the present pass
 	nextPass time.Time
-	missing  []File // in the last round
+	missing  []File             // in the last round
+	stamps   map[File]fileStamp // likewise
 
 	mu struct {
 		sync.Mutex
@@ -132,7 +133,7 @@ func (s *Scrubber) runRound(ctx context.Context) {
 // takeUrgent returns the files that cannot wait for the pass. A file must be missing in two rounds,
 // because a listing can overlook one that is being renamed or moved.
 func (s *Scrubber) takeUrgent(chunks listing, missing []File) []File {
-	urgent := s.Damaged()
+	urgent := append(s.Damaged(), s.findChanged(chunks.localFiles())...)
 	for _, f := range missing {
 		if slices.Contains(s.missing, f) {
 			urgent = append(urgent, f)

@@ -74,8 +74,8 @@ func TestABadCopyReplacesNothing(t *testing.T) {
 
 	r.cfg.Ledger.Dirs = append(r.cfg.Ledger.Dirs, r.good) // as a follower's folder
 	r.expectMended()
-	fixture.SlicesEqual(t, fixture.File(t, r.dir, middle+unusableSuffix), bad)
-	_, isLedger := chunk.ParseName(middle + unusableSuffix)
+	fixture.SlicesEqual(t, fixture.File(t, r.dir, middle+chunk.UnusableSuffix), bad)
+	_, isLedger := chunk.ParseName(middle + chunk.UnusableSuffix)
 	fixture.Equal(t, isLedger, false, "nothing must take the bad bytes for signed entries")
 	fixture.Equal(t, len(fixture.Must(chunk.OpenDir(r.dir))(t).Damaged()), 0)
 }
@@ -194,4 +194,13 @@ func TestTheBackupsSnapshot(t *testing.T) {
 		want := BackupSnapshot{c.want, 10 * c.want, 100 - c.want, c.want == 30}
 		fixture.Equal(t, *b.Newest(100), want, c)
 	}
+}
+
+func TestAFileThatAnotherProgramCutsDoesNotWaitForTheNextPass(t *testing.T) {
+	r := newRig(t)
+	r.cfg.Interval = time.Hour
+	r.expectDamaged()
+	fixture.Check(t, os.Truncate(filepath.Join(r.dir, middle), 100))
+	r.peers = []string{r.good}
+	r.expectMended()
 }

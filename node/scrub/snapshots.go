@@ -16,8 +16,8 @@ import (
 // Snapshots is the snapshots of a node.
 type Snapshots struct {
 	Dir string
-	// Required is true if the node removes ledger files, and so cannot start without a snapshot.
-	// Otherwise its operator may take them all away.
+	// Required is true if the node may lack old ledger files, and so cannot start without a
+	// snapshot. Otherwise its operator may take them all away.
 	Required bool
 	// NewChooser returns the Chooser that fetches snapshots into Dir.
 	NewChooser func() *snapshots.Chooser

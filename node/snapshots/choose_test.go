@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/chunk"
 	"concordat/ledger/kv"
 	"concordat/ledger/snapshot"
 	"concordat/tests/fixture"
@@ -186,7 +187,7 @@ func TestUnusableSnapshots(t *testing.T) {
 		t.Errorf("the damaged one is not replaced: %v", err)
 	}
 	if b, err := os.ReadFile(filepath.Join(c.Dirs[0],
-		"snapshot_115_116.committed"+unusableSuffix)); err != nil || !bytes.Equal(b, flipped) {
+		"snapshot_115_116.committed"+chunk.UnusableSuffix)); err != nil || !bytes.Equal(b, flipped) {
 		t.Errorf("the damaged one is gone: %v", err)
 	}
 }

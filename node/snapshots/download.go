@@ -15,6 +15,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
+	"concordat/ledger/chunk"
 	"concordat/ledger/snapshot"
 )
 
@@ -220,9 +221,6 @@ func (d *downloadWriter) writePiece(piece []byte) error {
 	return nil
 }
 
-// unusableSuffix is added to the name of an unusable file that a fetched one replaces.
-const unusableSuffix = ".unusable"
-
 func (c *Chooser) logWriteFailure(path string, err error) {
 	c.Log.Warn("a fetched snapshot cannot be kept in snapshots.directory", "file", path, "err", err)
 }
@@ -230,7 +228,7 @@ func (c *Chooser) logWriteFailure(path string, err error) {
 // commitFile gives the file its final name, for the next start and for other nodes.
 func (c *Chooser) commitFile(l *Loaded, file *pendingFile) {
 	if _, err := os.Lstat(l.Path); err == nil { // an unusable file, kept for the operator
-		if err := os.Rename(l.Path, l.Path+unusableSuffix); err != nil {
+		if err := os.Rename(l.Path, l.Path+chunk.UnusableSuffix); err != nil {
 			c.Log.Warn("a snapshot that cannot be used has the name of the fetched one, and cannot be replaced",
 				"file", l.Path, "err", errors.Join(err, file.abort()))
 			return

@@ -50,7 +50,7 @@ func (c *Chooser) Replace(ctx context.Context, bad snapshot.Name) error {
 	if err != nil || good == path {
 		return err
 	}
-	if err := os.Rename(path, path+unusableSuffix); !errors.Is(err, os.ErrNotExist) {
+	if err := os.Rename(path, path+chunk.UnusableSuffix); !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	return nil

@@ -37,6 +37,6 @@ func TestADamagedSnapshotGivesWayOnlyToAGoodOne(t *testing.T) {
 		}
 		fixture.Check(t, c.Replace(t.Context(), name), step)
 		fixture.NoError(t, CheckIntact(chunk.OS, filepath.Join(c.Dirs[0], step.good)), step)
-		fixture.Equal(t, len(fixture.Find(t, c.Dirs[0], bad+unusableSuffix)), 1, step)
+		fixture.Equal(t, len(fixture.Find(t, c.Dirs[0], bad+chunk.UnusableSuffix)), 1, step)
 	}
 }

@@ -103,7 +103,7 @@ func New(host Host) *Region {
 	r := &Region{Host: host, libc: *libc.NewTLS(), Key0: drawKey(), Key1: drawKey() | 1}
 	r.Libc = &r.libc
 	handles.Store(r.Handle(), nil)
-	if !r.reserve() {
+	if !countNew() || !r.reserve() {
 		r.Close()
 		return nil
 	}
@@ -119,7 +119,9 @@ func drawKey() uint64 {
 
 // Close frees the region. With the plain engine, each Span must have been unmapped before.
 func (r *Region) Close() {
-	handles.Delete(r.Handle())
+	if _, wasOpen := handles.LoadAndDelete(r.Handle()); wasOpen {
+		openRegions.Add(-1)
+	}
 	r.release()
 	r.libc.Close()
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strings"
 )
 
@@ -66,11 +65,4 @@ func LastLine(name string) (string, error) {
 	b, err := io.ReadAll(io.NewSectionReader(f, max(info.Size()-maxLastLine, 0), maxLastLine))
 	text := strings.TrimSpace(string(b))
 	return text[strings.LastIndexByte(text, '\n')+1:], err
-}
-
-// IsVolumeMetadata reports whether an entry is a folder that file systems keep at the top of a
-// volume. A folder with only such entries counts as empty.
-func IsVolumeMetadata(e os.DirEntry) bool {
-	return e.IsDir() &&
-		slices.Contains([]string{"lost+found", ".snapshot", ".snapshots", ".zfs"}, e.Name())
 }

@@ -5,15 +5,15 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+
+	"concordat/ledger/base/dial"
 )
 
 // httpClient returns the HTTP client for a server. It depends on the request alone.
 func (f *Fetcher) httpClient(q request) *http.Client {
-	c := http.Client{Timeout: requestTimeout}
+	c := http.Client{Timeout: requestTimeout, Transport: transports[q.chooseTransport()]}
 	if f.HTTP != nil {
 		c = *f.HTTP
-	} else if t := transports[q.chooseTransport()]; t != nil {
-		c.Transport = t
 	}
 	if q.unsigned { // no redirections
 		c.CheckRedirect = func(*http.Request, []*http.Request) error {
@@ -38,8 +38,9 @@ const (
 	transportNoProxy
 )
 
-// transports keep connections, so there is one for each kind. The default one is Go's.
+// transports keep connections, so there is one for each kind.
 var transports = map[transportKind]*http.Transport{
+	transportDefault: dial.NewTransport(),
 	transportAnyCert: newAnyCertTransport(http.ProxyFromEnvironment),
 	transportNoProxy: newAnyCertTransport(nil),
 }
@@ -47,6 +48,7 @@ var transports = map[transportKind]*http.Transport{
 func newAnyCertTransport(proxy func(*http.Request) (*url.URL, error)) *http.Transport {
 	return &http.Transport{
 		Proxy: proxy, ForceAttemptHTTP2: true, IdleConnTimeout: requestTimeout,
+		DialContext:     dial.Context,
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12},
 	}
 }

@@ -85,11 +85,28 @@ func openProgram() (io.ReadCloser, error) {
 	if device.UnderEGo() {
 		return io.NopCloser(device.LoadedProgram()), nil
 	}
-	path, err := os.Executable()
+	path, err := ProgramPath()
 	if err != nil {
 		return nil, err
 	}
 	return os.Open(path)
+}
+
+// runningProgram names this process's program on Linux, also after its file was replaced.
+const runningProgram = "/proc/self/exe"
+
+// ProgramPath returns a path of the code that runs now, for this process and for a child that it
+// starts. So a package that was upgraded before the members' vote changes nothing.
+func ProgramPath() (string, error) {
+	path, err := os.Executable()
+	running, errRunning := os.Stat(runningProgram)
+	if errRunning != nil {
+		return path, err
+	}
+	if named, err := os.Stat(path); err != nil || !os.SameFile(named, running) {
+		return runningProgram, nil
+	}
+	return path, nil
 }
 
 // reportFunc makes evidence with this report data.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"concordat/governance/jwtkeys"
+	"concordat/ledger/base/dial"
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 )
@@ -105,7 +106,8 @@ func (f Fetcher) newHTTPClient(i Issuer) (*http.Client, error) {
 	}
 	return &http.Client{
 		Transport: &http.Transport{
-			Proxy: nil, // none, even if the environment names one
+			Proxy:       nil, // none, even if the environment names one
+			DialContext: dial.Context,
 			TLSClientConfig: &tls.Config{
 				RootCAs: roots, MinVersion: tls.VersionTLS12, Time: f.Now,
 			},

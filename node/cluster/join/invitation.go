@@ -14,13 +14,13 @@ import (
 	"io"
 	"log/slog"
 	"maps"
-	"net"
 	"os"
 	"slices"
 	"time"
 
 	"concordat/governance/action"
 	"concordat/governance/certs"
+	"concordat/ledger/base/dial"
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
 	"concordat/node/outputs"
@@ -196,8 +196,7 @@ func DeadFormerNodes(ctx context.Context, former []string, voting map[string]str
 const dialTimeout = 4 * time.Second
 
 func isListening(ctx context.Context, address string) bool {
-	d := net.Dialer{Timeout: dialTimeout}
-	c, err := d.DialContext(ctx, "tcp", address)
+	c, err := dial.Dialer{Timeout: dialTimeout}.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return false
 	}

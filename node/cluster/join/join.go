@@ -27,6 +27,7 @@ import (
 	"strings"
 	"time"
 
+	"concordat/ledger/base/dial"
 	"concordat/ledger/base/retry"
 	"concordat/ledger/base/silence"
 	"concordat/ledger/keys"
@@ -135,7 +136,7 @@ func newJoinClient(c Config) *joinClient {
 }
 
 func newHTTPClient(c *Config) *http.Client {
-	transport := &http.Transport{TLSClientConfig: &tls.Config{
+	transport := &http.Transport{DialContext: dial.Context, TLSClientConfig: &tls.Config{
 		// in older versions the server chooses the kind of digest that is signed
 		RootCAs: c.Roots, Certificates: []tls.Certificate{c.Identity},
 		MinVersion: tls.VersionTLS13,

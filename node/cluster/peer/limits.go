@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"concordat/consensus/channel"
+	"concordat/ledger/base/dial"
 )
 
 // The purpose of a connection, as the dialling side states it in its greeting.
@@ -44,7 +45,7 @@ const (
 // withDefaults fills the fields that are zero.
 func (l Limits) withDefaults() Limits {
 	setDefault(&l.Handshakes, 128)
-	setDefault(&l.HandshakesPerHost, 32)
+	setDefault(&l.HandshakesPerHost, max(l.Handshakes/4, 1))
 	setDefault(&l.UrgentMessages, 4096)
 	setDefault(&l.UrgentBytes, 8<<20)
 	setDefault(&l.BulkMessages, 4096)
@@ -83,6 +84,5 @@ var keepAlive = net.KeepAliveConfig{
 }
 
 func dialTCP(ctx context.Context, address string) (net.Conn, error) {
-	d := net.Dialer{KeepAliveConfig: keepAlive}
-	return d.DialContext(ctx, "tcp", address)
+	return dial.Dialer{KeepAlive: keepAlive}.DialContext(ctx, "tcp", address)
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"concordat/js-apps/api"
+	"concordat/js-apps/runtime"
 	"concordat/ledger/base/jsondoc"
 	"concordat/node/history"
 	"concordat/node/http/frontend"
@@ -78,7 +79,10 @@ func (a *App) callHandler(c *frontend.Context, h *api.Host) error {
 	}
 	t := a.startTrace(c, e, req, h)
 	r, err := a.cfg.Apps.Call(c.ScriptContext(), e, deployedModules{c.Tx(), a}, o, req, h)
-	if err != nil {
+	if errors.Is(err, runtime.ErrNoMemory) {
+		return frontend.Unavailable(frontend.CodeInsufficientMemory,
+			"This node has no memory for another script. Try again, or ask another node.")
+	} else if err != nil {
 		return err
 	}
 	if c.MayLog() {

@@ -93,6 +93,8 @@ type Node interface {
 	ObserveBackup(ctx context.Context, last, snapshot ledger.Seqno) error
 	// ObserveBackupJob records what an organisation says of one of its backups.
 	ObserveBackupJob(scrub.BackupJob) (wasKnown bool)
+	// ObserveEmptyBackup records that such a backup's place is empty.
+	ObserveEmptyBackup(job scrub.BackupJob, hasRun bool) (wasKnown bool)
 	// Group returns the voters; it is only called once the node has a ledger.
 	Group() membership.Group
 	// Health takes no lock.

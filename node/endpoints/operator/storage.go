@@ -21,6 +21,7 @@ var storageSchema = object(schemaMembers{"nodes": list(object(schemaMembers{
 	"backup_end?": object(schemaMembers{"last": count, "lacks_since": count}),
 	"backup_jobs?": list(object(schemaMembers{
 		"member_id": hash, "label": text, "last": count, "lacks_since": count, "retired?": flag,
+		"lost_at?": count,
 	})),
 	"backup_snapshot?": object(schemaMembers{
 		"seqno": count, "signed_at": count, "behind": count, "from_archive": flag,
@@ -65,15 +66,24 @@ func (h *handlers) reportBackupJob(c *frontend.Context, label string) error {
 	if job.MemberID == "" || job.MemberID != cmp.Or(meant, job.MemberID) {
 		return askForKey("Only the key of a member, its follower or its operator can report a backup.")
 	}
-	retired, _ := c.Query.Lookup("retired")
+	isSet := func(name string) bool {
+		value, _ := c.Query.Lookup(name)
+		return value == "true"
+	}
 	text, _ := c.Query.Lookup("last")
 	var err error
-	if job.IsRetired = retired == "true"; !job.IsRetired {
+	if job.IsRetired = isSet("retired"); !job.IsRetired && !isSet("empty") {
 		job.Last, err = strconv.ParseUint(text, 10, 63)
 	}
 	if err != nil || keyring.ValidateLabel(label) != nil {
 		return invalidQuery(http.StatusBadRequest,
 			"The query needs a 'label' of 1 to 64 bytes of printable text, and a sequence number as 'last'.")
 	}
-	return c.JSON(nodeapi.BackupRecorded{WasKnown: h.Node.ObserveBackupJob(job)})
+	var recorded nodeapi.BackupRecorded
+	if isSet("empty") {
+		recorded.WasKnown = h.Node.ObserveEmptyBackup(job, isSet("has_run"))
+	} else {
+		recorded.WasKnown = h.Node.ObserveBackupJob(job)
+	}
+	return c.JSON(recorded)
 }

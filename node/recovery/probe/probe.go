@@ -12,9 +12,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"time"
 
+	"concordat/ledger/base/dial"
 	"concordat/ledger/base/silence"
 )
 
@@ -35,11 +37,17 @@ type Response struct {
 // probe much sooner, by a timer of package silence, which learns of each step of the request.
 const maxDuration = 15 * time.Second
 
+// dialBriefly lets a slow lookup count as silence, so that one name holds up no poll of all nodes.
+// The next poll has its answer.
+func dialBriefly(ctx context.Context, network, address string) (net.Conn, error) {
+	return dial.Context(silence.Mute(ctx), network, address)
+}
+
 func newClient() *http.Client {
 	return &http.Client{
 		Timeout: maxDuration,
 		Transport: &silence.Transport{Timeout: maxDuration, Base: &http.Transport{
-			DisableKeepAlives: true, ForceAttemptHTTP2: true,
+			DisableKeepAlives: true, ForceAttemptHTTP2: true, DialContext: dialBriefly,
 			// in older versions the server chooses the kind of digest that is signed
 			TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true},
 		}},

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"concordat/ledger/base/atomicfile"
+	"concordat/ledger/base/foreign"
 )
 
 // Dir is a Store in a directory.
@@ -138,7 +139,7 @@ func (d Dir) Open(_ context.Context, name string) (io.ReadCloser, error) {
 
 // List implements Store.
 func (d Dir) List(_ context.Context, folder string) ([]Object, error) {
-	entries, err := os.ReadDir(d.objectPath(folder))
+	entries, err := foreign.ReadDir(d.objectPath(folder))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}

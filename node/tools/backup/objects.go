@@ -158,3 +158,16 @@ func (s storeFetcher) Fetch(ctx context.Context, o Object, to io.Writer) error {
 func storedObject(name string, size int64, modified time.Time) Object {
 	return Object{Name: name, Size: size, Version: fmt.Sprint(size, "@", modified.UnixNano())}
 }
+
+// IsEmpty reports whether a store certainly has no backup, not even the beginning of one.
+func IsEmpty(ctx context.Context, s Store) bool {
+	manifest, err := s.Open(ctx, manifestName)
+	if err == nil {
+		_ = manifest.Close() // nothing was read
+	}
+	if !errors.Is(err, ErrNotFound) {
+		return false
+	}
+	chunks, err := s.List(ctx, ledgerFolder)
+	return err == nil && len(chunks) == 0
+}

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/dial"
 	"concordat/ledger/base/retry"
 	"concordat/ledger/chunk"
 	"concordat/node/client"
@@ -236,6 +237,7 @@ func PreferCurrent(ctx context.Context, o client.Options) string {
 		return o.URL
 	}
 	defer c.Close()
+	dial.Await(ctx, urls...)
 	for i := 0; i < len(urls) && len(urls) > 1; i++ {
 		ctx, stop := context.WithTimeout(ctx, probeTimeout)
 		id, _ := fetchPrimaryID(ctx, c.At(strings.TrimSpace(urls[i])))

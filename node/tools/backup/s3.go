@@ -22,6 +22,9 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+
+	"concordat/ledger/base/dial"
+	"concordat/ledger/base/foreign"
 )
 
 // Keys are the credentials for a store. They are never part of an error.
@@ -156,10 +159,9 @@ func (c idleTimeoutConn) Write(b []byte) (int, error) {
 }
 
 func newTransport(ca []byte, idleTimeout time.Duration) (http.RoundTripper, error) {
-	t := http.DefaultTransport.(*http.Transport).Clone()
-	dial := t.DialContext
+	t := dial.NewTransport()
 	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-		c, err := dial(ctx, network, address)
+		c, err := dial.Context(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}
@@ -362,7 +364,8 @@ func (s *Bucket) List(ctx context.Context, folder string) ([]Object, error) {
 		if o.Err != nil {
 			return nil, s.wrapError(folder, o.Err)
 		}
-		if name := strings.TrimPrefix(o.Key, under); name != "" {
+		name := strings.TrimPrefix(o.Key, under)
+		if name != "" && !foreign.IsHarmless(strings.TrimSuffix(name, "/")) {
 			list = append(list, storedObject(name, o.Size, o.LastModified))
 		}
 	}

@@ -21,6 +21,7 @@ import (
 	"concordat/governance/action"
 	"concordat/governance/tables"
 	"concordat/ledger/base/escape"
+	"concordat/node/attest/platform"
 	"concordat/node/run"
 	"concordat/node/tools/review"
 )
@@ -272,11 +273,8 @@ func (b *Briefing) fetchVersion(ctx context.Context, addresses []string) string 
 // ownDigest returns the SHA-256 of this program, which is its code on the virtual platform. It is
 // "?" if the file cannot be read.
 var ownDigest = sync.OnceValue(func() string {
-	file, err := os.Open("/proc/self/exe") // also if an upgrade has put another file at its path
-	if err != nil {
-		path, _ := os.Executable() // "" cannot be opened
-		file, err = os.Open(path)
-	}
+	path, _ := platform.ProgramPath() // "" cannot be opened
+	file, err := os.Open(path)
 	if err != nil {
 		return "?"
 	}

@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/url"
 	"strings"
 	"sync"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"concordat/ledger/base/dial"
 	"concordat/ledger/base/escape"
 	"concordat/ledger/base/textfile"
 	"concordat/node/client"
@@ -236,7 +236,7 @@ func (f *benchFlags) openConnections(ctx context.Context,
 		all.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
-			conn, err := (&tls.Dialer{Config: conf}).DialContext(ctx, "tcp", address)
+			conn, err := dial.TLS(ctx, conf, address)
 			if err != nil {
 				errs[i] = err
 				return
@@ -283,7 +283,7 @@ func firstListening(urls []string) string {
 		if err != nil || u.Scheme != "https" || u.Port() == "" {
 			return text // the caller reports it
 		}
-		if conn, err := net.DialTimeout("tcp", u.Host, listeningTimeout); err == nil {
+		if conn, err := (dial.Dialer{Timeout: listeningTimeout}).Dial("tcp", u.Host); err == nil {
 			_ = conn.Close() // nothing was sent
 			return text
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/ledger/base/escape"
+	"concordat/ledger/base/foreign"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/base/textfile"
 	"concordat/node/tools/acceptance"
@@ -167,7 +168,7 @@ func makeResultFolder(dir string) (string, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
-	entries, err := os.ReadDir(dir)
+	entries, err := foreign.ReadDir(dir)
 	if len(entries) > 0 {
 		return "", fmt.Errorf("%s is not empty: name a new folder", dir)
 	}

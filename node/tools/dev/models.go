@@ -13,6 +13,7 @@ import (
 
 	"concordat/js-apps/onnx/pack"
 	"concordat/ledger/base/escape"
+	"concordat/ledger/base/foreign"
 	"concordat/node/client"
 )
 
@@ -54,7 +55,7 @@ func (m *Models) Adopt(versions []client.Model) {
 // modelStamps identifies the state of each ONNX file of a folder.
 func modelStamps(dir string) map[string]string {
 	stamps := map[string]string{}
-	files, _ := os.ReadDir(dir) // a folder that cannot be read has no models
+	files, _ := foreign.ReadDir(dir) // a folder that cannot be read has no models
 	for _, f := range files {
 		name, ok := strings.CutSuffix(f.Name(), ".onnx")
 		if info, err := os.Stat(filepath.Join(dir, f.Name())); ok && err == nil {

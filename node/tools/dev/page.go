@@ -6,6 +6,7 @@ package dev
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"crypto/x509"
 	"embed"
 	"encoding/json"
@@ -19,9 +20,8 @@ import (
 	"slices"
 	"strings"
 
-	"crypto/rand"
-
 	"concordat/ledger"
+	"concordat/ledger/base/foreign"
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/client"
@@ -134,7 +134,7 @@ func (p *Page) serviceOverview(context.Context, struct{}) (*serviceOverview, err
 
 // listCallers returns all who have a certificate and a key beside the service's, users first.
 func (p *Page) listCallers() ([]sandboxCaller, error) {
-	files, err := os.ReadDir(p.Credentials)
+	files, err := foreign.ReadDir(p.Credentials)
 	users, others := []sandboxCaller{}, []sandboxCaller{}
 	for _, f := range files {
 		name, isKey := strings.CutSuffix(f.Name(), keySuffix)

@@ -3,11 +3,11 @@ package disclosed
 import (
 	"bytes"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 
 	"concordat/ledger/base/atomicfile"
+	"concordat/ledger/base/foreign"
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/proof"
 )
@@ -22,7 +22,7 @@ type Folder struct {
 // Walk verifies the pages in the order of their names, and passes each to visit. It does not check
 // that the chain reaches the end of the ledger.
 func (f Folder) Walk(visit func(*Page) error) (*Chain, error) {
-	entries, err := os.ReadDir(f.Dir)
+	entries, err := foreign.ReadDir(f.Dir)
 	if err != nil {
 		return nil, err
 	}

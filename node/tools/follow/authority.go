@@ -50,8 +50,26 @@ func (v *verifier) recordAuthority(ev *history.Event) {
 
 func (k *rootWriter) updateAuthorityFiles() error {
 	now := time.Now()
+	k.replaceRecoveredService(now)
 	return cmp.Or(k.updateAuthorityFile(k.opts.AuthorityFile, now),
 		k.updateAuthorityFile(k.opts.NodeAuthorityFile, now))
+}
+
+// replaceRecoveredService gives the authority to a node whose file names a service that has since
+// been recovered. Such a node was off, and may never have seen the authority.
+func (k *rootWriter) replaceRecoveredService(now time.Time) {
+	v, path := k.follower.view.Load(), k.opts.NodeAuthorityFile
+	if path == "" || len(v.Services) < 2 || v.VotedAuthority == "" || v.Goal != nil ||
+		!k.isServiceOpen(v.Signed) {
+		return
+	}
+	old, err := readUpTo(path, witness.MaxFile)
+	if err != nil || !slices.ContainsFunc(v.Services[:len(v.Services)-1],
+		func(s serviceIdentity) bool { return s.KeyID == keyID(old) }) {
+		return
+	}
+	voted := tables.AuthorityCerts{Cert: v.VotedAuthority, Former: v.VotedOverlap}
+	_ = rewriteFile(path, voted.Trusted(now)) // if the node needs it, `status` says so
 }
 
 // updateAuthorityFile brings a file of authorities up to date with the votes in the copy.

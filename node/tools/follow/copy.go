@@ -26,7 +26,7 @@ type ledgerCopy struct {
 	fs      chunk.FS
 	dir     string
 	catalog fileCatalog // the files that the writer has forgotten
-	// backgroundErr is the error with which a file could not be completed.
+	// backgroundErr is the error with which a file could not be completed, or was found changed.
 	backgroundErr atomic.Pointer[error]
 
 	scratch []byte // of append; empty
@@ -163,8 +163,11 @@ func (s *ledgerCopy) onFilesCompleted(err error) {
 	}
 }
 
-// backgroundError returns the error of the background, nil if it had none.
+// backgroundError returns the error of the background, nil if it had none or s is nil.
 func (s *ledgerCopy) backgroundError() error {
+	if s == nil {
+		return nil
+	}
 	if err := s.backgroundErr.Load(); err != nil {
 		return *err
 	}

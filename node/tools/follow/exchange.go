@@ -20,6 +20,7 @@ import (
 	"concordat/governance/followerkey"
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/dial"
 	"concordat/ledger/base/escape"
 	"concordat/ledger/kv"
 	"concordat/ledger/witness"
@@ -176,8 +177,14 @@ func (x *rootExchange) parseFile(from string, text []byte, err error) *peerFile 
 	return r
 }
 
-// fetchRoot reads a root over HTTP. It follows no redirection, so that another organisation cannot
-// point this follower at addresses in its own network.
+// rootClient follows no redirection, so that another organisation cannot point this follower at
+// addresses in its own network.
+var rootClient = &http.Client{
+	Transport:     dial.NewTransport(),
+	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+}
+
+// fetchRoot reads a root over HTTP.
 func fetchRoot(ctx context.Context, address string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
 	defer cancel()
@@ -185,10 +192,7 @@ func fetchRoot(ctx context.Context, address string) ([]byte, error) {
 	if err != nil {
 		return nil, errors.New("it is no address")
 	}
-	c := http.Client{CheckRedirect: func(*http.Request, []*http.Request) error {
-		return http.ErrUseLastResponse
-	}}
-	resp, err := c.Do(req)
+	resp, err := rootClient.Do(req)
 	if err != nil {
 		return nil, cmp.Or(errors.Unwrap(err), err) // without the address
 	}

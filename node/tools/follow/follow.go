@@ -38,6 +38,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/audit"
+	"concordat/ledger/base/foreign"
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
@@ -204,7 +205,7 @@ func IsRunning(dir string) bool {
 // lockFolder locks a folder. It refuses one in which another program keeps a ledger.
 func lockFolder(dir string) (*os.File, error) {
 	own := filepath.Join(dir, stateFolder)
-	names, _ := os.ReadDir(filepath.Join(dir, ledgerFolder)) // other errors show later
+	names, _ := foreign.ReadDir(filepath.Join(dir, ledgerFolder)) // other errors show later
 	if _, err := os.Stat(own); err != nil && len(names) > 0 {
 		return nil, fmt.Errorf("%s has a ledger that no follower wrote: follow that ledger as a source, into another folder", dir)
 	}

@@ -25,8 +25,9 @@ type rootWriter struct {
 	edgeCache       map[uint64]*merkle.Branch
 	cachedService   string      // of early
 	withoutEvidence ledger.TxID // a root for which nodes have no commit evidence
-	registered      bool        // the member's registry has this folder
-	recordedAt      time.Time   // when it last tried to record a root on the ledger
+	// isRegistered: the member's registry has this folder. hasWarned: the log says that it has not.
+	isRegistered, hasWarned bool
+	recordedAt              time.Time // when it last tried to record a root on the ledger
 	// aheadSince is since when the memory has known of an open service ahead of the head.
 	aheadSince time.Time
 }
@@ -40,24 +41,51 @@ func (k *rootWriter) updateMemory(ctx context.Context) {
 			alerts = append(alerts, alert.New(alert.Trouble, subject, "%s: %v", subject, err))
 		}
 	}
-	alertOnError("the memory", k.advanceRoot(ctx))
+	alertOnError("the memory", errors.Join(k.restoreRoot(), k.advanceRoot(ctx)))
 	alertOnError("the certificate authority", k.updateAuthorityFiles())
 	root := k.root.Load()
 	if root != nil {
 		alerts = append(alerts, checkpointAlerts(root, k.follower.Head(), k.isCatchingUp(root))...)
 	}
 	if root != nil && k.opts.Member != nil {
-		if !k.registered {
-			if k.opts.Registry == "" {
-				k.follower.opts.Log.Warn("without HOME your commands do not find this memory: give them --memory")
-			}
-			err := k.opts.Registry.Register(k.memberID(), k.follower.opts.Dir)
-			k.registered = err == nil
-			alertOnError("the note where your commands find this memory", err)
-		}
+		k.register()
 		k.recordOnLedger(ctx, root)
 	}
 	k.rootAlerts.Store(&alerts)
+}
+
+// register notes where the member's commands find this memory. A home folder that cannot be written
+// is no fault of the service, and a profile names the memory anyway.
+func (k *rootWriter) register() {
+	if k.isRegistered {
+		return
+	}
+	err := k.opts.Registry.Register(k.memberID(), k.follower.opts.Dir)
+	k.isRegistered = err == nil
+	if k.opts.Registry == "" {
+		err = errors.New("there is no HOME")
+	}
+	if err != nil && !k.hasWarned {
+		k.hasWarned = true
+		k.follower.opts.Log.Warn("your commands find this memory only by a profile or with --memory: set HOME or XDG_STATE_HOME to a folder that this user can write", "because", err.Error())
+	}
+}
+
+// restoreRoot writes the root's file again if another program has removed, cut or replaced it.
+func (k *rootWriter) restoreRoot() error {
+	root := k.root.Load()
+	if root == nil {
+		return nil
+	}
+	stored, err := ReadUntrusted(k.memory.File(), witness.Parse)
+	if err == nil && stored.ID == root.ID && stored.Digest == root.Digest {
+		return nil
+	}
+	if err := replaceFile(k.memory.dir, memoryRoot, root.Marshal()); err != nil {
+		return err
+	}
+	k.follower.opts.Log.Warn("another program has removed or changed the memory, which the follower has written again: check its storage", "file", k.memory.File())
+	return nil
 }
 
 // isCatchingUp reports whether an open service ahead of the head is no reason for an alert yet.

@@ -29,6 +29,7 @@ func (f *Follower) Run(ctx context.Context) error {
 	all.Go(func() { retry.Every(ctx, core.ProbeInterval, f.checkSources) })
 	all.Go(func() {
 		retry.Every(ctx, syncInterval, func(context.Context) {
+			f.checkCopy()
 			_ = f.syncCopy() // the next write meets the error
 		})
 	})
@@ -93,7 +94,8 @@ func (f *Follower) runRead(ctx context.Context, s *trackedSource, read *core.Rea
 	defer stop()
 	ticker.Go(func() {
 		retry.Every(ctx, core.TickInterval, func(context.Context) {
-			if read.Tick(f.observe()) || f.sourcesOutdated.Load() {
+			if read.Tick(f.observe()) || f.sourcesOutdated.Load() ||
+				f.view.Load().store.backgroundError() != nil {
 				stop()
 			}
 		})
@@ -181,6 +183,21 @@ func (f *Follower) publishEnd() {
 	last := *f.view.Load()
 	last.ended = true
 	f.publishView(&last)
+}
+
+// checkCopy ends the follower if its next start would not find what it has stored.
+func (f *Follower) checkCopy() {
+	s := f.view.Load().store
+	if s == nil {
+		return
+	}
+	restored, err := s.files.CheckFiles()
+	for _, name := range restored {
+		f.opts.Log.Warn("another program has removed, moved or replaced the open ledger file, which the follower has written again: exclude its folder from jobs that clean up files", "file", name)
+	}
+	if err != nil {
+		s.backgroundErr.Store(&err)
+	}
 }
 
 // syncCopy makes the ledger files durable up to the head. Once it has failed it always does.

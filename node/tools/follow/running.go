@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"concordat/governance/tables"
+	"concordat/ledger/base/dial"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
@@ -108,6 +109,7 @@ func fetchIdentity(ctx context.Context, c *client.Client) (id string, isRetired 
 
 // fetchServiceCert returns the first certificate that a stranger calls its service's, or nil.
 func (u nodeURL) fetchServiceCert(ctx context.Context) (*x509.Certificate, error) {
+	dial.Await(ctx, string(u))
 	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
 	defer cancel()
 	text, err := client.ServiceOf(ctx, string(u))

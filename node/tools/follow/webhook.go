@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/dial"
 	"concordat/ledger/base/silence"
 )
 
@@ -90,7 +91,7 @@ func NewHook(address string, secret []byte) (*Hook, error) {
 	}
 	return &Hook{rawSecret: !encoded, url: u, secret: secret, client: &http.Client{
 		Transport: &silence.Transport{
-			Base: http.DefaultTransport.(*http.Transport).Clone(), Timeout: hookTimeout,
+			Base: dial.NewTransport(), Timeout: hookTimeout,
 		},
 		// the rows are for this address only
 		CheckRedirect: func(*http.Request, []*http.Request) error {

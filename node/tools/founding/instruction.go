@@ -18,6 +18,7 @@ import (
 	"sync"
 	"time"
 
+	"concordat/ledger/base/dial"
 	"concordat/ledger/base/retry"
 	"concordat/node/boot"
 	"concordat/node/client"
@@ -87,7 +88,7 @@ func handOver(ctx context.Context, nodeDir, address string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
-	conn, err := (&tls.Dialer{Config: settings}).DialContext(ctx, "tcp", address)
+	conn, err := dial.TLS(ctx, settings, address)
 	if err != nil {
 		return err
 	}

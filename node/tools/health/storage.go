@@ -134,8 +134,8 @@ func (s *Summary) judgeBackupJobs(f *Facts, now time.Time) (hasFound bool) {
 		for _, job := range r.BackupJobs {
 			if i := slices.IndexFunc(jobs, job.IsSameJob); i < 0 {
 				jobs = append(jobs, job)
-			} else if job.Last > jobs[i].Last || job.Last == jobs[i].Last && job.IsRetired {
-				jobs[i] = job
+			} else {
+				jobs[i] = mergeReports(jobs[i], job)
 			}
 		}
 	}
@@ -145,12 +145,38 @@ func (s *Summary) judgeBackupJobs(f *Facts, now time.Time) (hasFound bool) {
 			owner = quote(o.Name)
 		}
 		name := fmt.Sprintf("the backup %s of %s", quote(job.Label), owner)
+		if !job.IsRetired {
+			s.judgeLoss(name, job.LostAt, now)
+		}
 		if !job.IsRetired && s.judgeEnd(name, job.BackupEnd, now,
 			", or see `concordat backup retire --help` if it has ended for good") {
 			hasFound = true
 		}
 	}
 	return hasFound
+}
+
+// mergeReports returns the later of what two nodes know of one job, and a loss that either knows.
+func mergeReports(a, b scrub.BackupJob) scrub.BackupJob {
+	lostAt := max(a.LostAt, b.LostAt)
+	if b.Last > a.Last || b.Last == a.Last && b.IsRetired {
+		a = b
+	}
+	a.LostAt = lostAt
+	return a
+}
+
+// lossShownFor is long enough for those who look at the status once a week.
+const lossShownFor = 7 * 24 * time.Hour
+
+// judgeLoss tells of a backup whose job has found its place empty.
+func (s *Summary) judgeLoss(name string, lostAt int64, now time.Time) {
+	if age := max(now.Sub(time.Unix(lostAt, 0)), 0); lostAt != 0 && age <= lossShownFor {
+		problem := name + " was gone from its place " + formatAge(age) + " ago, and began anew"
+		s.report(Notice, problem)
+		s.Repairs = append(s.Repairs,
+			problem+": check that its disk is mounted, and that nothing removes its files")
+	}
 }
 
 // judgeBackupEnd judges the longest backup, for the sake of jobs that report without a key.

@@ -127,10 +127,22 @@ func (f *Facts) findStarting(o *organisation.Organisation) *Seat {
 	return nil
 }
 
-// startPhases are the phases of a boot that lead into a running service without anybody's help.
+// startPhases are the phases of a boot that lead into a running service.
 var startPhases = map[boot.Phase]string{
 	boot.Reading: "it reads its disk", boot.Waiting: "it looks for the service",
 	boot.Joining: "it asks to join, or fetches the ledger",
+}
+
+// describeStart says that a node needs time only if it makes progress. Beside a service that works,
+// a node waits only for what it cannot bring about itself.
+func describeStart(s *Seat) string {
+	switch {
+	case s.Stuck:
+		return "but its disk hangs: its operator has to check that disk, and restart the node"
+	case s.Idle, s.Phase == boot.Waiting && s.WaitingFor != "":
+		return fmt.Sprintf("but gets no further, because %s. If that lasts, its operator runs `concordat doctor`, and if that finds nothing, removes node/ and runs `concordat join URL`, and for pods `concordat kubernetes export`", quote(s.WaitingFor))
+	}
+	return "and needs time: " + startPhases[s.Phase]
 }
 
 func describeWaiting(p *nodeapi.Progress) string {
@@ -178,7 +190,7 @@ func (s *Summary) listOwnTask(f *Facts, o *organisation.Organisation) {
 	case waiting != nil:
 		s.addTask("%s", describeWaiting(waiting))
 	case (isAwaited || isVacant || isSilent) && starting != nil:
-		s.addTask("(unverified) %s's node runs, and needs time: %s", o.Name, startPhases[starting.Phase])
+		s.addTask("(unverified) %s's node runs, %s", o.Name, describeStart(starting))
 	case isAwaited || isVacant || isSilent:
 		s.addTask("%s has to start its node: `concordat up`", o.Name)
 	}

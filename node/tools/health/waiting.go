@@ -17,13 +17,14 @@ import (
 
 // Seat is what the node at an address says about its boot. It is never verified.
 type Seat struct {
-	Address    string `json:"-"`
-	Node       string `json:"node_id"`
-	Phase      boot.Phase
-	WaitingFor string `json:"waiting_for"`
-	Position   boot.Position
-	Time       int64
-	Retired    bool
+	Address     string `json:"-"`
+	Node        string `json:"node_id"`
+	Phase       boot.Phase
+	WaitingFor  string `json:"waiting_for"`
+	Position    boot.Position
+	Time        int64
+	Retired     bool
+	Stuck, Idle bool
 	// ClockAhead compares its clock with that of this machine. It is 0 if the node does not tell.
 	ClockAhead time.Duration `json:"-"`
 }

@@ -19,6 +19,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger/base/atomicfile"
+	"concordat/ledger/base/dial"
 	"concordat/ledger/base/silence"
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
@@ -192,7 +193,7 @@ func probePlace(i object) place {
 		return elsewhere
 	}
 	defer l.Close()
-	out, err := net.DialTimeout("tcp", publishedAt(i), probeTimeout)
+	out, err := dial.Dialer{Timeout: probeTimeout}.Dial("tcp", publishedAt(i))
 	if err != nil {
 		return unproven
 	}

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"concordat/governance/tables"
+	"concordat/ledger/base/dial"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/kv"
@@ -162,7 +163,7 @@ func (d *dialer) dial(ctx context.Context, address string) net.Conn {
 // host. Another program may have that port, such as a sandbox on a member's laptop. This only
 // chooses the way: the client verifies the certificate on the connection that it gets.
 func dialNode(ctx context.Context, local, published string) (net.Conn, error) {
-	plain := &net.Dialer{Timeout: connectTimeout}
+	plain := dial.Dialer{Timeout: connectTimeout}
 	conn, err := plain.DialContext(ctx, "tcp", local)
 	if err != nil {
 		return nil, err

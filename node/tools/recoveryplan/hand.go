@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/dial"
 	"concordat/ledger/chunk"
 	"concordat/ledger/receipt"
 	"concordat/node/client"
@@ -64,6 +65,7 @@ func (h *Hand) AddFolder(ctx context.Context, dir string) *Ledger {
 
 // AddNodes adds the ledgers of those nodes that answer.
 func (h *Hand) AddNodes(ctx context.Context, c *client.Client, urls []string) {
+	dial.Await(ctx, urls...)
 	ctx, stop := context.WithTimeout(ctx, answerTimeout)
 	defer stop()
 	answers := make(chan *Ledger)

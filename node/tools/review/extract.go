@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"concordat/ledger/base/escape"
-	"concordat/ledger/base/textfile"
+	"concordat/ledger/base/foreign"
 )
 
 // Names of files, as in the folder of an application.
@@ -40,8 +40,8 @@ func Extract(dir string, text []byte) ([]File, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
-	entries, err := os.ReadDir(dir)
-	if err != nil || len(slices.DeleteFunc(entries, textfile.IsVolumeMetadata)) > 0 {
+	entries, err := foreign.ReadDir(dir)
+	if err != nil || len(entries) > 0 {
 		return nil, errors.Join(err, fmt.Errorf("%s must be empty: name a new folder", dir))
 	}
 	root, err := os.OpenRoot(dir)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -14,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"concordat/ledger/base/dial"
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/client"
@@ -303,7 +303,7 @@ func (s *Sandbox) CountVoters(ctx context.Context) (voters, reached int, err err
 
 // isListening reports whether a process listens at an address.
 func isListening(address string) bool {
-	c, err := net.DialTimeout("tcp", address, time.Second)
+	c, err := dial.Dialer{Timeout: time.Second}.Dial("tcp", address)
 	if err != nil {
 		return false
 	}

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"concordat/ledger/base/foreign"
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/client"
@@ -64,7 +65,7 @@ func Resume(ctx context.Context, o Options) (*Sandbox, error) {
 
 // prepareWorkspace gives the first node the folder with the best ledger, and returns that.
 func (s *Sandbox) prepareWorkspace(ctx context.Context) (*recoveryplan.Copy, error) {
-	entries, err := os.ReadDir(s.opts.Workspace)
+	entries, err := foreign.ReadDir(s.opts.Workspace)
 	if err != nil {
 		return nil, err
 	}
@@ -191,7 +192,7 @@ func (s *Sandbox) loadMembers(ctx context.Context, c *client.Client) (names []st
 	if err != nil {
 		return nil, err
 	}
-	files, err := os.ReadDir(s.commonPath(""))
+	files, err := foreign.ReadDir(s.commonPath(""))
 	if err != nil {
 		return nil, err
 	}

@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
+	"concordat/ledger/base/foreign"
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/client"
@@ -42,14 +42,13 @@ func parseNodeDir(name string) (int, bool) {
 // claimWorkspace makes the workspace, or empties that of an earlier sandbox. It does not touch a
 // running one, nor any other folder.
 func claimWorkspace(dir string) error {
-	entries, err := os.ReadDir(dir)
+	entries, err := foreign.ReadDir(dir)
 	if errors.Is(err, os.ErrNotExist) {
 		return os.MkdirAll(filepath.Join(dir, commonDir), 0o755)
 	}
 	if err != nil {
 		return err
 	}
-	entries = slices.DeleteFunc(entries, textfile.IsVolumeMetadata)
 	for _, e := range entries {
 		if _, ok := parseNodeDir(e.Name()); !ok && e.Name() != commonDir {
 			return fmt.Errorf("workspace %s holds %s, which no sandbox made: name another --workspace", dir, e.Name())

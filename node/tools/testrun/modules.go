@@ -15,6 +15,7 @@ import (
 
 	"concordat/js-apps/bundle"
 	"concordat/js-apps/runtime"
+	"concordat/ledger/base/foreign"
 	"concordat/ledger/base/textfile"
 	"concordat/node/tools/dev/sourcemap"
 )
@@ -84,7 +85,7 @@ func (s *Suite) loadTests(ctx context.Context) error {
 
 func (s *Suite) findTestFiles(root fs.FS) error {
 	err := fs.WalkDir(root, testFolder, func(name string, d fs.DirEntry, err error) error {
-		if err == nil && !d.IsDir() && strings.HasSuffix(name, testSuffix) {
+		if err == nil && !d.IsDir() && !foreign.IsHarmless(d.Name()) && strings.HasSuffix(name, testSuffix) {
 			s.files = append(s.files, name)
 		}
 		return err

@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -20,6 +19,7 @@ import (
 	"concordat/js-apps/api"
 	"concordat/js-apps/bundle"
 	"concordat/js-apps/onnx"
+	"concordat/ledger/base/foreign"
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/kv"
 	"concordat/node/tools/dev/sourcemap"
@@ -66,7 +66,7 @@ const maxModelBytes = 16 << 20
 // large or do not load: only a test that asks such a model fails.
 func (s *Suite) loadModels(ctx context.Context) error {
 	s.models = map[string][]byte{}
-	files, _ := os.ReadDir(filepath.Join(s.dir, "models")) // most applications have none
+	files, _ := foreign.ReadDir(filepath.Join(s.dir, "models")) // most applications have none
 	for _, f := range files {
 		name, isModel := strings.CutSuffix(f.Name(), ".onnx")
 		if !isModel {

@@ -17,6 +17,7 @@ import (
 	"concordat/governance/features"
 	"concordat/governance/tables"
 	"concordat/ledger/base/escape"
+	host "concordat/node/attest/platform"
 	"concordat/node/run"
 )
 
@@ -64,7 +65,7 @@ func (f *releaseFinder) Write(p []byte) (int, error) {
 func measureProgram(path string) (p program, err error) {
 	if path == "" {
 		p.support = features.Own(run.Version)
-		path, err = os.Executable()
+		path, err = host.ProgramPath()
 	}
 	if err != nil {
 		return p, err

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"concordat/ledger/base/textfile"
+	"concordat/ledger/base/foreign"
 	"concordat/ledger/chunk"
 	"concordat/node/recovery/election"
 )
@@ -32,7 +32,7 @@ const maxQuarantineDirs = 1 << 20
 // returns "" if there was nothing to move.
 func quarantineFiles(dir string, retained []chunk.Info, why map[string]string,
 	log *slog.Logger) (folder string, err error) {
-	entries, err := os.ReadDir(dir)
+	entries, err := foreign.ReadDir(dir)
 	if err != nil {
 		return "", err
 	}
@@ -44,7 +44,7 @@ func quarantineFiles(dir string, retained []chunk.Info, why map[string]string,
 	}
 	for _, e := range entries {
 		name := e.Name()
-		if stay[name] || textfile.IsVolumeMetadata(e) {
+		if stay[name] {
 			continue
 		}
 		if folder == "" {

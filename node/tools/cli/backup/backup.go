@@ -119,6 +119,10 @@ func (a app) runBackup(c *cobra.Command, f *runFlags, target string) error {
 	if err != nil {
 		return err
 	}
+	note, isNew := a.findRunNote(f.target.locate(target)), backup.IsEmpty(ctx, to)
+	if isNew {
+		a.reportEmptyPlace(a.WithUnlockedKeys(ctx, c), reporter, note, target)
+	}
 	if lacksKeyring(ctx, to) {
 		reporter.announce(ctx)
 	}
@@ -147,13 +151,14 @@ func (a app) runBackup(c *cobra.Command, f *runFlags, target string) error {
 		return cmdutil.WithCopyExitCode(err)
 	}
 	reporter.reportEnd(a.WithUnlockedKeys(ctx, c), r.Last.Seqno)
-	return a.printRun(f, target, r)
+	note.write()
+	return a.printRun(f, target, r, isNew)
 }
 
-func (a app) printRun(f *runFlags, target string, r *backup.Result) error {
+func (a app) printRun(f *runFlags, target string, r *backup.Result, isNew bool) error {
 	now := time.Now()
 	out := &runReport{
-		target, r.Last.String(), r.Root.Hex(), r.ChunksEnd, r.Chunks, r.Bytes, r.Snapshot,
+		target, isNew, r.Last.String(), r.Root.Hex(), r.ChunksEnd, r.Chunks, r.Bytes, r.Snapshot,
 		r.Waiting, r.Models, r.Newest.Seqno, snapshotWarning(r), newLagView(&r.Lag),
 		newKeyringView(r.Keyring),
 	}
@@ -222,6 +227,7 @@ func (a app) progressPrinter(verb string) func(backup.Progress) {
 // runReport is the output of backup run.
 type runReport struct {
 	Place     string       `json:"place"`
+	IsNew     bool         `json:"place_was_empty,omitempty"`
 	Last      string       `json:"last"`
 	Root      string       `json:"root"`
 	ChunksEnd ledger.Seqno `json:"complete_files_to"`
@@ -239,6 +245,9 @@ type runReport struct {
 func (r *runReport) writeText(w io.Writer) {
 	fmt.Fprintf(w, "the backup reaches %s: %s copied, %d bytes\n  root %s\n", r.Last,
 		escape.Plural(r.Chunks, "chunk", "chunks"), r.Bytes, r.Root)
+	if r.IsNew {
+		fmt.Fprintln(w, "  its place was empty, so this backup is new")
+	}
 	if r.Snapshot != "" {
 		fmt.Fprintf(w, "  copied %s\n", r.Snapshot)
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/dial"
 	"concordat/node/client"
 	"concordat/node/nodeapi"
 )
@@ -35,6 +36,7 @@ func (r *reporter) reportJob(ctx context.Context, query url.Values) (wasKnown bo
 	if r.urls == "" {
 		return false
 	}
+	dial.Await(ctx, strings.Split(r.urls, ",")...)
 	ctx, cancel := context.WithTimeout(ctx, jobReportTimeout)
 	defer cancel()
 	query.Set("label", r.label)

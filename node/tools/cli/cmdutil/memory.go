@@ -61,6 +61,14 @@ func (a *App) FollowerDir(p *profile.Profile) string {
 
 // FollowerRegistry returns the folder in which this user's followers register their directories.
 func (a *App) FollowerRegistry() follow.Registry {
+	if dir := a.StateDir(); dir != "" {
+		return follow.Registry(filepath.Join(dir, "followers"))
+	}
+	return ""
+}
+
+// StateDir returns the folder for what this user's commands remember, "" if there is none.
+func (a *App) StateDir() string {
 	state := a.Env("XDG_STATE_HOME")
 	if home := a.Env("HOME"); !filepath.IsAbs(state) && home != "" {
 		state = filepath.Join(home, ".local", "state")
@@ -68,7 +76,7 @@ func (a *App) FollowerRegistry() follow.Registry {
 	if !filepath.IsAbs(state) {
 		return ""
 	}
-	return follow.Registry(filepath.Join(state, "concordat", "followers"))
+	return filepath.Join(state, "concordat")
 }
 
 // AcceptedLossSeqno returns the seqno in --accept-loss, 0 without the flag.

@@ -15,6 +15,7 @@ import (
 	"concordat/governance/history/replay"
 	"concordat/ledger/base/atomicfile"
 	"concordat/ledger/base/escape"
+	"concordat/ledger/base/foreign"
 	"concordat/ledger/kv"
 	evidence "concordat/node/attest"
 	"concordat/node/attest/dcap"
@@ -135,14 +136,14 @@ func preferOwnProgram(p *founding.Present) {
 // adopt makes the audited copy the organisation's follower, unless there is one. It reports whether
 // it did. It drops the folder's certificate unless that may be newer than the copy's.
 func (x *audit) adopt(folder *founding.Folder) (bool, error) {
-	names, _ := os.ReadDir(x.followerDir)
+	names, _ := foreign.ReadDir(x.followerDir)
 	if len(names) == 0 || x.isOutdated {
 		folder.Profile.ServiceCert = ""
 	}
 	if len(names) > 0 {
 		return false, nil
 	}
-	_ = os.Remove(x.followerDir) // it is empty or missing
+	_ = os.RemoveAll(x.followerDir) // it is missing, or has only what other programs leave
 	if err := os.Rename(x.dir(), x.followerDir); err != nil {
 		return false, err
 	}

@@ -11,13 +11,13 @@ import (
 	"io"
 	"io/fs"
 	"maps"
-	"os"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"concordat/ledger/base/atomicfile"
+	"concordat/ledger/base/foreign"
 	"concordat/ledger/base/textfile"
 	"concordat/node/attest/platform"
 	"concordat/node/config"
@@ -206,7 +206,7 @@ func (a app) renderSecret(f *exportFlags, folder *founding.Folder, r pods.Releas
 // warnOfKeyrings names the copies that a node and a follower which ran here have left.
 func (a app) warnOfKeyrings() {
 	for _, dir := range []string{founding.ExportDir + "/node/keyring", "follower/keyring"} {
-		if names, _ := os.ReadDir(dir); len(names) > 0 {
+		if names, _ := foreign.ReadDir(dir); len(names) > 0 {
 			a.Warn("no later erasure reaches " + dir + ": delete it once the pods run")
 		}
 	}

@@ -62,7 +62,7 @@ func resolveHost(ctx context.Context, m *Machine, host string) netip.Addr {
 		ip, _ := netip.ParseAddr(host)
 		return ip
 	}
-	found, err := m.Resolve(ctx, "ip", host)
+	found, err := m.Resolve(ctx, host)
 	if err != nil || len(found) == 0 {
 		return netip.Addr{}
 	}

@@ -16,6 +16,7 @@ import (
 	"concordat/node/attest/platform"
 	"concordat/node/capacity"
 	"concordat/node/config"
+	"concordat/node/oslimits"
 )
 
 // State says how bad a finding is.
@@ -49,6 +50,8 @@ type Machine struct {
 	// FreeSpace returns the size and free space of a folder's disk, or a zero Disk where they are
 	// unknown.
 	FreeSpace func(dir string) (capacity.Disk, error)
+	// FitLimits compares the limits of this process with the needs of a node.
+	FitLimits func(*config.Node) oslimits.Plan
 	// FolderConfig is that of the node in the present folder, if no other one was named.
 	FolderConfig *config.Node
 	// CheckPIDFile returns an error if a node that runs has this PID file.
@@ -56,8 +59,8 @@ type Machine struct {
 	// Listen binds an address until the checks are over.
 	Listen      func(address string) error
 	ReadBounded func(name string) ([]byte, error)
-	// Resolve is net.Resolver.LookupNetIP.
-	Resolve func(ctx context.Context, network, host string) ([]netip.Addr, error)
+	// Resolve is dial.Lookup.
+	Resolve func(ctx context.Context, host string) ([]netip.Addr, error)
 	// Confine returns an error if a path of the configuration leaves the node's folder.
 	Confine func(*config.Node) error
 	// ProbeCollateral probes a server of Intel's collateral.
@@ -85,6 +88,7 @@ var machineChecks = []machineCheck{
 	{"disk", false, checkDisk},
 	{"space", false, checkSpace},
 	{"snapshots", false, checkSnapshots},
+	{"limits", true, checkLimits},
 	{"ports", true, checkPorts},
 	{"addresses", true, checkAddresses},
 	{"files", true, checkFiles},
@@ -181,6 +185,20 @@ func checkSpace(_ context.Context, m *Machine, c *config.Node, report reportFunc
 		report(Warning, "only %.1f GB are free: free some, or enlarge the disk soon", free)
 	default:
 		report(OK, "%.1f GB are free", free)
+	}
+}
+
+func checkLimits(_ context.Context, m *Machine, c *config.Node, report reportFunc) {
+	shortages := m.FitLimits(c).Shortages
+	for _, s := range shortages {
+		state := Warning
+		if s.IsFatal {
+			state = Fault
+		}
+		report(state, "%s", s.Message)
+	}
+	if len(shortages) == 0 {
+		report(OK, "a node that starts here has enough open files, address space, threads and mappings")
 	}
 }
 

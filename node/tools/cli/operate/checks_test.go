@@ -15,6 +15,7 @@ import (
 	"concordat/node/attest/platform"
 	"concordat/node/capacity"
 	"concordat/node/config"
+	"concordat/node/oslimits"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )
@@ -33,6 +34,7 @@ func healthyMachine(t *testing.T) *Machine {
 			return capacity.Disk{Free: 8 << 30, Size: 9 << 30}, nil
 		},
 		CheckPIDFile:    func(string) error { return nil },
+		FitLimits:       func(*config.Node) oslimits.Plan { return oslimits.Plan{} },
 		Listen:          func(string) error { return nil },
 		Confine:         func(*config.Node) error { return nil },
 		ReadBounded:     func(string) ([]byte, error) { return cert, nil },
@@ -46,7 +48,7 @@ func healthyMachine(t *testing.T) *Machine {
 		RoundTrip: func(context.Context, string) (time.Duration, error) {
 			return 300 * time.Millisecond, nil
 		},
-		Resolve: func(context.Context, string, string) ([]netip.Addr, error) {
+		Resolve: func(context.Context, string) ([]netip.Addr, error) {
 			return nil, errors.New("no DNS")
 		},
 	}

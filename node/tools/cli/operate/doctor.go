@@ -20,12 +20,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"concordat/ledger/base/dial"
 	"concordat/ledger/base/textfile"
 	"concordat/node/attest/fetch"
 	"concordat/node/attest/platform"
 	"concordat/node/capacity"
 	"concordat/node/config"
 	"concordat/node/outputs"
+	"concordat/node/run"
 	"concordat/node/tools/cli/cmdutil"
 )
 
@@ -111,7 +113,8 @@ func (p Doctor) localMachine(ports *boundPorts) *Machine {
 		},
 		CheckPIDFile: outputs.CheckPIDFileFree,
 		Listen:       ports.listen,
-		Resolve:      net.DefaultResolver.LookupNetIP,
+		Resolve:      dial.Lookup,
+		FitLimits:    run.FitLimits,
 		Confine:      config.Folder(".").Confine,
 		ReadBounded: func(name string) ([]byte, error) {
 			return textfile.ReadBounded(name, maxFileBytes)

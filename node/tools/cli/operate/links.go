@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"concordat/ledger/base/dial"
 	"concordat/ledger/base/textfile"
 	"concordat/node/client"
 	"concordat/node/client/profile"
@@ -111,7 +112,7 @@ const (
 func measureRoundTrip(ctx context.Context, url string) (time.Duration, error) {
 	transport := &http.Transport{ // nothing of the response is used, and nothing secret is sent
 		TLSClientConfig:   &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12},
-		ForceAttemptHTTP2: true,
+		ForceAttemptHTTP2: true, DialContext: dial.Context,
 	}
 	defer transport.CloseIdleConnections()
 	var took []time.Duration

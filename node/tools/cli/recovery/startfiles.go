@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"concordat/ledger/base/atomicfile"
+	"concordat/ledger/base/foreign"
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
 	"concordat/node/recovery/lineage"
@@ -49,7 +50,7 @@ func hasLaterService(ctx context.Context, than lineage.Lineage) bool {
 }
 
 func hasLedger(dir string) bool {
-	names, _ := os.ReadDir(filepath.Join(dir, "ledger"))
+	names, _ := foreign.ReadDir(filepath.Join(dir, "ledger"))
 	return slices.ContainsFunc(names, func(e fs.DirEntry) bool {
 		_, ok := chunk.ParseName(e.Name())
 		return ok
@@ -172,7 +173,7 @@ func replaceLedger(ctx context.Context, from string) error {
 
 // copyMissing copies the files of a folder, if it exists, that another one lacks.
 func copyMissing(ctx context.Context, from, to string) error {
-	names, err := os.ReadDir(from)
+	names, err := foreign.ReadDir(from)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -18,24 +18,7 @@ import (
 	"concordat/node/tools/nodeproc"
 )
 
-// runningProgram names this process's program on Linux, also after its file was replaced.
-const runningProgram = "/proc/self/exe"
-
-// ownProgram returns the path of the code that runs now. So a package that was upgraded before the
-// members' vote does not change the code of a node that is started again.
-func ownProgram() (string, error) {
-	path, err := os.Executable()
-	running, errRunning := os.Stat(runningProgram)
-	if errRunning != nil {
-		return path, err
-	}
-	if named, err := os.Stat(path); err != nil || !os.SameFile(named, running) {
-		return runningProgram, nil
-	}
-	return path, nil
-}
-
-// thisProgram stands for ownProgram in a command line.
+// thisProgram stands for platform.ProgramPath in a command line.
 const thisProgram = ""
 
 // simulationVariable makes EGo run an enclave without SGX.
@@ -104,7 +87,7 @@ var hiddenVariables = []string{"CONCORDAT_PROFILE", "CONCORDAT_URL", "NOTIFY_SOC
 func (s *Site) newCommand(ctx context.Context, line []string) (cmd *exec.Cmd, err error) {
 	program := line[0]
 	if program == thisProgram {
-		if program, err = ownProgram(); err != nil {
+		if program, err = platform.ProgramPath(); err != nil {
 			return nil, err
 		}
 	}

@@ -1,0 +1,90 @@
+// memo.go keeps what a node needs to rejoin its service when the disk of its ledger is lost.
+
+package boot
+
+import (
+	"crypto/x509"
+	"encoding/json"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"concordat/governance/tables"
+	"concordat/ledger/base/textfile"
+	"concordat/ledger/chunk"
+	"concordat/ledger/keys"
+	"concordat/ledger/kv"
+	"concordat/node/outputs"
+)
+
+// memoName is that of the file, beside command.service_certificate_file.
+const memoName = "rejoin.json"
+
+// memo is the content of the file. It is trusted as far as that certificate is: the operator
+// controls both.
+type memo struct {
+	// Addresses are where the seats answer.
+	Addresses []string `json:"addresses"`
+	// Authority is PEM, and "" if the service has none. It certifies recovered services.
+	Authority string `json:"authority,omitempty"`
+	// Named has the key ids of the operator's certificates. If the operator names others, such as
+	// those of another service or a newer authority, the authority here no longer counts.
+	Named []string `json:"named"`
+}
+
+func listKeyIDs(certs []*x509.Certificate) (ids []string) {
+	for _, c := range certs {
+		ids = append(ids, keys.CertKeyID(c))
+	}
+	return ids
+}
+
+// readMemo takes a damaged file, or a link, for none.
+func (f *Folders) readMemo() (m memo) {
+	path := filepath.Join(f.Own, memoName)
+	if info, err := os.Lstat(path); err != nil || !info.Mode().IsRegular() {
+		return memo{}
+	}
+	text, _ := textfile.ReadBounded(path, maxHintsBytes)
+	if json.Unmarshal(text, &m) != nil {
+		return memo{}
+	}
+	m.Addresses = slices.DeleteFunc(m.Addresses[:min(len(m.Addresses), maxSalvaged)],
+		func(address string) bool {
+			_, _, err := net.SplitHostPort(address)
+			return err != nil
+		})
+	return m
+}
+
+// authoritiesFor returns none unless the memo has an authority for the operator's certificates.
+func (m *memo) authoritiesFor(named []*x509.Certificate) []*x509.Certificate {
+	isOther := func(id string) bool { return !slices.Contains(m.Named, id) }
+	if len(named) == 0 || slices.ContainsFunc(listKeyIDs(named), isOther) {
+		return nil
+	}
+	certs, _ := keys.ParseCertsPEM([]byte(m.Authority)) // none after an error
+	return certs
+}
+
+// saveMemo writes the file when the seats, the authority or the service have changed. A folder that
+// cannot be written gets none.
+func (b *Boot) saveMemo(tx *kv.Tx, seats []Seat, service string) {
+	authority, _, _ := tables.Authority.Get(tx) // a row that cannot be read is none
+	m := memo{Authority: authority.Cert}
+	for _, seat := range seats {
+		m.Addresses = append(m.Addresses, seat.Address)
+	}
+	if b.memoService == service && b.memo.Authority == m.Authority &&
+		slices.Equal(b.memo.Addresses, m.Addresses) {
+		return
+	}
+	m.Named = listKeyIDs(b.cfg.Node.NamedCertificates())
+	b.memo, b.memoService = m, service
+	text, _ := json.Marshal(m) // texts cannot fail
+	path := filepath.Join(b.cfg.Folders.Own, memoName)
+	if err := outputs.Write(chunk.OS, path, text, outputs.ReadableMode); err != nil {
+		b.cfg.Log.Warn("boot: with an empty ledger disk, this node would not find its service: let it write beside command.service_certificate_file", "err", err)
+	}
+}
