@@ -16,6 +16,8 @@ const (
 	usedPercent = 90
 	// Rates are averages over this many rounds. One round has only a few segments.
 	minAveragedRounds, maxAveragedRounds = 2, 4
+	// maxLimitRounds ends a limit, so that the rates are measured again. Links and loads change.
+	maxLimitRounds = 16
 	// The pause after a limit that has helped no peer, in rounds.
 	minPauseRounds, maxPauseRounds = 4, 64
 )
@@ -28,7 +30,8 @@ type linkSharing struct {
 	// busyRounds counts the latest rounds without a limit in which the fastest peer was kept busy.
 	busyRounds int
 	// limit is the rate of each slowed peer, and 0 while none is slowed.
-	limit int
+	limit       int
+	limitRounds int // for which it has lasted
 	// unused counts the bytes that the limit has cost, and no lagging peer has gained.
 	unused int
 	pause  int // the rounds until the next limit may begin
@@ -91,6 +94,12 @@ func (u *linkUse) equalShare() int {
 	return max(u.freeRate, u.carried) / (len(u.ahead) + u.lagging)
 }
 
+// timesSlower compares a lagging peer with one that is ahead. It is 0 if the lagging one is the
+// faster, and so catches up without help.
+func (u *linkUse) timesSlower() int {
+	return u.aheadRate * u.lagging / len(u.ahead) / (u.freeRate - u.aheadRate)
+}
+
 func (c *Core) endRound() {
 	s := &c.lead.sharing
 	if s.limit == 0 {
@@ -110,18 +119,28 @@ func (c *Core) endRound() {
 	switch {
 	case u.lagging == 0 || len(u.ahead) == 0:
 		s.limit, s.unused = 0, 0
+	case s.limit > 0 && s.limitRounds >= maxLimitRounds:
+		s.limit, s.busyRounds = 0, 0
 	case s.limit > 0:
 		s.judgeLimit(&u)
-	case s.pause == 0 && s.busyRounds >= minAveragedRounds:
+	case s.pause == 0 && s.busyRounds >= minAveragedRounds && u.timesSlower() > 0:
 		s.beginLimit(&u)
 	}
 }
 
 // averageRates takes in a round without a limit. The averages begin anew after one in which all
-// peers were often idle, since the link was then no bottleneck.
+// peers were often idle, since the link was then no bottleneck, and with one that shows it to carry
+// more than twice as much.
 func (c *Core) averageRates() {
 	s := &c.lead.sharing
 	s.busyRounds = min(s.busyRounds+1, maxAveragedRounds)
+	var carried, average int
+	for _, f := range c.flows {
+		carried, average = carried+f.share.acked, average+f.share.freeRate
+	}
+	if carried > 2*average {
+		s.busyRounds = 1
+	}
 	var fastest linkShare
 	for _, peer := range slices.Sorted(maps.Keys(c.flows)) {
 		share := &c.flows[peer].share
@@ -137,7 +156,7 @@ func (c *Core) averageRates() {
 
 // beginLimit slows the peers that are ahead.
 func (s *linkSharing) beginLimit(u *linkUse) {
-	s.limit, s.unused = u.aheadRate/len(u.ahead), 0
+	s.limit, s.limitRounds, s.unused = u.aheadRate/len(u.ahead), 0, 0
 	s.lowerLimit(u)
 	for _, f := range u.ahead {
 		f.share.isSlowed, f.share.credit = true, 0
@@ -151,12 +170,12 @@ func (s *linkSharing) lowerLimit(u *linkUse) {
 // judgeLimit ends a limit under which the link has stood idle for half a round in all: the lagging
 // peers' own links or disks are then the cause. TCP needs a few rounds to take what is free.
 func (s *linkSharing) judgeLimit(u *linkUse) {
+	s.limitRounds++
 	s.unused = max(s.unused+u.freeRate*usedPercent/100-u.carried, 0)
 	if s.unused == 0 {
 		s.lowerLimit(u)
 	} else if s.unused > u.freeRate/2 {
 		// The slower these peers are, the less likely is it that they only got a small share.
-		timesSlower := u.aheadRate * u.lagging / len(u.ahead) / (u.freeRate - u.aheadRate)
-		s.limit, s.pause = 0, min(minPauseRounds*max(timesSlower, 1), maxPauseRounds)
+		s.limit, s.pause = 0, min(minPauseRounds*max(u.timesSlower(), 1), maxPauseRounds)
 	}
 }

@@ -30,9 +30,15 @@ type flood struct {
 func runFlood(t *testing.T, next func(nth int) []uint64) *flood {
 	f := &flood{next: next, queues: map[uint64][]*Message{}}
 	f.network = nodesAfterFirstWrite(t, 3, func(c *Config) { c.ElectionTick = floodElectionTicks })
+	f.run(t, func(int) int { return 2 * appendsPerTick })
+	return f
+}
+
+// run lets floodTicks pass. waiting gives the writes that wait for their commit at a tick.
+func (f *flood) run(t *testing.T, waiting func(tick int) int) {
 	leader := f.nodes[1]
 	for tick := range floodTicks {
-		for range 2*appendsPerTick - int(leader.core.log.lastIndex()-leader.core.commitIndex) {
+		for range waiting(tick) - int(leader.core.log.lastIndex()-leader.core.commitIndex) {
 			fixture.Must(leader.submit("m", "k", strings.Repeat("x", 100), Request{}))(t)
 			leader.core.closeIfNonEmpty()
 			leader.core.processReady()
@@ -48,7 +54,6 @@ func runFlood(t *testing.T, next func(nth int) []uint64) *flood {
 		f.commits = append(f.commits, leader.core.commitIndex)
 	}
 	f.check()
-	return f
 }
 
 // exchange delivers all messages but appends with entries, and those behind them.
@@ -117,17 +122,30 @@ func TestAPeerThatGetsLessOfTheLeadersLinkKeepsUp(t *testing.T) {
 	}
 }
 
+// runBesideSlowLink sends ten appends to node 2, and the eleventh to node 3 if that is on.
+func runBesideSlowLink(t *testing.T, eleventh ...uint64) *flood {
+	return runFlood(t, func(nth int) []uint64 {
+		if nth%11 < 10 {
+			return []uint64{2}
+		}
+		return eleventh
+	})
+}
+
 func TestAPeerWithASlowLinkOfItsOwnSlowsNoOther(t *testing.T) {
-	// Ten appends go to node 2, and the eleventh to node 3 if that is on.
-	countCommits := func(eleventh ...uint64) uint64 {
-		return runFlood(t, func(nth int) []uint64 {
-			if nth%11 < 10 {
-				return []uint64{2}
-			}
-			return eleventh
-		}).commits[floodTicks-1]
-	}
-	slow, off := countCommits(3), countCommits()
-	t.Log(slow, "commits, and", off, "with that node off")
-	fixture.Equal(t, slow >= off*9/10, true)
+	slow, off := runBesideSlowLink(t, 3).commits, runBesideSlowLink(t).commits
+	t.Log(slow[floodTicks-1], "commits, and", off[floodTicks-1], "with that node off")
+	fixture.Equal(t, slow[floodTicks-1] >= off[floodTicks-1]*9/10, true)
+}
+
+// In the quiet time, the peer that catches up is the fastest one.
+func TestAPeerThatCatchesUpSlowsNoLaterFlood(t *testing.T) {
+	f := runBesideSlowLink(t, 3)
+	first := f.commits[floodTicks-1]
+	f.run(t, func(tick int) int { return 1 - min(tick%6, 1) })
+	before := f.commits[2*floodTicks-1]
+	f.run(t, func(int) int { return 2 * appendsPerTick })
+	second := f.commits[3*floodTicks-1] - before
+	t.Log(first, "commits in the first flood, and", second, "in the second")
+	fixture.Equal(t, second >= first*19/20, true)
 }

@@ -110,6 +110,9 @@ type openTable struct {
 // appGlobals has the globals of the compiled-in application.
 func newInterpreter(gov bool, features concordatFeatures,
 	appGlobals Globals) (*interpreter, error) {
+	if !gov && !runtime.HasRoomForApp() {
+		return nil, runtime.ErrNoMemory
+	}
 	iso, err := runtime.New()
 	if err != nil {
 		return nil, err

@@ -193,7 +193,7 @@ func (a *Apps) Stage(ctx context.Context, module string, m ModuleSource, o Optio
 	it.reset()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.mu.closed {
+	if a.mu.closed || runtime.AreScarce() {
 		it.close()
 		return nil
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
-	"sync/atomic"
 	"time"
 
 	"modernc.org/libc"
@@ -94,32 +93,13 @@ type Isolate struct {
 // one that a damaged engine cannot choose.
 func isolateOf(tls *libc.TLS) *Isolate { return region.Of(tls).Host.Owner.(*Isolate) }
 
-// hasStarted is set if the last call of New has got its region.
-var hasStarted atomic.Bool
-
-// CanStart reports whether isolates can be made. It makes one unless the last attempt has worked.
-func CanStart() bool {
-	if hasStarted.Load() {
-		return true
-	}
-	i, err := New()
-	if err == nil {
-		i.Close()
-	}
-	return err == nil
-}
-
-// AreScarce reports whether the process can have so few more isolates that none should be kept for
-// later calls.
-func AreScarce() bool { return region.IsScarce() }
-
 // New makes an isolate with only the standard globals.
 func New() (i *Isolate, err error) {
 	i = &Isolate{stack: stackState{limit: framesPerMiB}}
 	i.region = region.New(region.Host{
 		Owner: i, MayMove: i.mayMove, MayUseStack: i.mayUseStack, Now: i.readClock,
 	})
-	if hasStarted.Store(i.region != nil); i.region == nil {
+	if i.region == nil {
 		return nil, ErrNoMemory
 	}
 	i.tls, i.arena.region = i.region.Handle(), i.region

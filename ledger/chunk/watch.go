@@ -23,7 +23,7 @@ const restoringName = ".restoring"
 // The changes that a writer cannot undo.
 var (
 	ErrFolderChanged = errors.New("the folder was removed, moved or mounted over while it was in use: check its mount and any job that cleans it up")
-	ErrFileChanged   = errors.New("another program has cut or overwritten this file while it was in use: exclude the folder from jobs that rotate or clean up files")
+	ErrFileChanged   = errors.New("another program has cut this file, or copied another over it, while it was in use: exclude the folder from jobs that rotate or clean up files")
 )
 
 // CheckFiles compares the folder and the open files with what their paths name now. It writes a
@@ -44,8 +44,10 @@ func (w *Writer) CheckFiles() (restored []string, err error) {
 type watchedFS struct {
 	FS
 	dir string
+	// absDir is where the next start looks. A relative path follows a working folder that is moved.
+	absDir string
 
-	// mu is held by a check, and by all that changes a name or written bytes. No append takes it.
+	// mu is held by a check, and by all that changes files or written bytes. No append takes it.
 	mu    sync.Mutex
 	files map[string]*watchedFile // by path
 	// folder is nil before the first check. While it is open, no other folder gets its inode.
@@ -53,6 +55,14 @@ type watchedFS struct {
 	// hasInodes is false on a file system that gives a file another identity at each look.
 	hasInodes bool
 	restored  []string // since the last check
+}
+
+func newWatchedFS(inner FS, dir string) *watchedFS {
+	abs, err := filepath.Abs(dir)
+	if err != nil {
+		abs = dir
+	}
+	return &watchedFS{FS: inner, dir: dir, absDir: abs, files: map[string]*watchedFile{}}
 }
 
 // Create implements FS.
@@ -68,33 +78,47 @@ func (w *watchedFS) open(open func(string) (File, error), path string) (File, er
 	if !ok {
 		return inner, err
 	}
-	f := &watchedFile{fs: w, path: path, file: file}
+	f := &watchedFile{fs: w, file: file}
 	if err := f.markEnd(); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.files[path] = f
+	w.watchAt(path, f)
 	return f, nil
 }
 
 // Rename implements FS. A file that is completed gets no later check, so it gets one now.
 func (w *watchedFS) Rename(from, to string) error {
+	f, err := w.unwatch(from)
+	if err != nil {
+		return err
+	}
+	// The lock is free meanwhile, so that a slow rename keeps no other file from being opened.
+	if err := w.FS.Rename(from, to); err != nil {
+		w.watchAt(from, f)
+		return err
+	}
+	w.watchAt(to, f)
+	return nil
+}
+
+// unwatch checks the file at a path for the last time. It returns nil if none is open there.
+func (w *watchedFS) unwatch(path string) (*watchedFile, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	f := w.files[from]
+	f := w.files[path]
 	if f == nil {
-		return w.FS.Rename(from, to)
+		return nil, nil
 	}
-	if err := w.checkFile(f); err != nil {
-		return err
+	delete(w.files, path)
+	return f, w.checkFile(f)
+}
+
+func (w *watchedFS) watchAt(path string, f *watchedFile) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if f != nil {
+		f.path, w.files[path] = path, f
 	}
-	if err := w.FS.Rename(from, to); err != nil {
-		return err
-	}
-	delete(w.files, from)
-	f.path, w.files[to] = to, f
-	return nil
 }
 
 // Remove implements FS.
@@ -124,7 +148,7 @@ func (w *watchedFS) close() {
 func (w *watchedFS) check() (restored []string, name string, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.folder == nil && len(w.files) > 0 {
+	if w.folder == nil && (w.FS == OS || len(w.files) > 0) {
 		if err := w.openFolder(); err != nil {
 			return nil, "", err
 		}
@@ -149,6 +173,9 @@ func (w *watchedFS) openFolder() (err error) {
 	}
 	w.hasInodes = true
 	w.hasInodes, err = w.isAt(w.folder, w.dir)
+	if _, errAbs := os.Stat(w.absDir); errors.Is(errAbs, fs.ErrPermission) {
+		w.absDir = w.dir // this user may not pass through the folders above
+	}
 	return err
 }
 
@@ -169,7 +196,7 @@ func (w *watchedFS) checkFolder() error {
 	if w.folder == nil {
 		return nil
 	}
-	isThere, err := w.isAt(w.folder, w.dir)
+	isThere, err := w.isAt(w.folder, w.absDir)
 	if err == nil && !isThere {
 		return ErrFolderChanged
 	}

@@ -145,3 +145,15 @@ func TestTheWritersOwnChangesAreNoFault(t *testing.T) {
 	<-done
 	fixture.Check(t, errors.Join(slices.Compact(failures)...))
 }
+
+// A node's paths are relative, and one that starts from a snapshot has no open file at first.
+func TestAnotherWorkingFolderStopsTheWriter(t *testing.T) {
+	home := filepath.Join(t.TempDir(), "org")
+	fixture.Check(t, os.Mkdir(home, 0o755))
+	t.Chdir(home)
+	w := fixture.Must(chunk.Open("node/ledger", chunk.Options{}))(t)
+	defer w.Close()
+	fixture.Must(w.CheckFiles())(t)
+	fixture.Check(t, errors.Join(os.Rename(home, home+".old"), os.Mkdir(home, 0o755)))
+	fixture.Fails(t, fixture.Err(w.CheckFiles()), chunk.ErrFolderChanged)
+}

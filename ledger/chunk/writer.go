@@ -155,7 +155,7 @@ func newWriter(dir string, o Options) (*Writer, error) {
 	if w.fs == nil {
 		w.fs = OS
 	}
-	w.watch = &watchedFS{FS: w.fs, dir: dir, files: map[string]*watchedFile{}}
+	w.watch = newWatchedFS(w.fs, dir)
 	w.fs = retryingFS{w.watch, &w.diskFull}
 	w.committed = w.next - 1
 	w.mu.recovery = o.Recovery

@@ -172,6 +172,16 @@ func read(file File, limit int64, wanted func(name string) bool) (*Snapshot, err
 	return s, nil
 }
 
+// CheckSize fails for a file that ends before its receipt. It reads only a few kilobytes.
+func CheckSize(file File) error {
+	s := new(Snapshot)
+	err := s.readFrameAndProof(file)
+	if err == nil && len(s.Proof) == 0 {
+		err = fmt.Errorf("%w: it has no receipt", ErrMalformed)
+	}
+	return err
+}
+
 func (s *Snapshot) readFrameAndProof(file File) error {
 	size, err := file.Size()
 	if err != nil {

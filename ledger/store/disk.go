@@ -16,8 +16,8 @@ const slowOperation = time.Second
 // Disk knows the running operations of the bases that share a disk. The zero value is ready, and
 // any goroutine may use it.
 type Disk struct {
-	// TablesPerBase, unless 0, replaces the bound of the files that each base keeps open. It must be
-	// set before the first base is opened.
+	// TablesPerBase, unless 0, replaces the bound of the files that each base keeps open. It must
+	// be set before the first base is opened.
 	TablesPerBase int
 
 	mu      sync.Mutex // is never held during an operation

@@ -106,10 +106,9 @@ type Boot struct {
 	retired   []string // ids of the nodes that the disk's ledger has retired
 
 	savedHints string // what saveHints last wrote
-	// memo is what the file has, and memoService the service for which this node has written it.
-	memo        memo
-	memoService string
-	unresolved  error // about a name of the last poll
+	memo       memo   // as the boot has found it
+	keeper     memoKeeper
+	unresolved error // about a name of the last poll
 }
 
 // New returns the Boot of a node that has not read its disk.
@@ -431,8 +430,9 @@ func (b *Boot) ledgerObstacle(d *Disk) string {
 	case isAlone:
 		return "it has no ledger, and knows no other node: name one as command.join.target_rpc_address, or to found a service, name command.start.members, empty ledger.directory and remove command.service_certificate_file"
 	case errors.Is(d.err, errNoLedger):
-		return fmt.Sprintf("it has no ledger, and waits for an open service at %s",
-			cmp.Or(b.cfg.Target, strings.Join(slices.Compact(slices.Sorted(slices.Values(b.addresses))), ", ")))
+		known := slices.Compact(slices.Sorted(slices.Values(b.addresses)))
+		return "it has no ledger, and waits for an open service at " +
+			cmp.Or(b.cfg.Target, strings.Join(known, ", "))
 	case d.isUnopened() && b.cfg.IsFounder:
 		return "its service was never opened: it goes on with the other nodes, or founds the service again once they wait too: start them"
 	case d.isUnopened():

@@ -127,8 +127,7 @@ func (v *View) isLiveService(s *Seen) bool {
 
 // mayJoinService keeps a wrong clock out, because any node may become the primary.
 func (v *View) mayJoinService(s *Seen) bool {
-	leavesOpened := v.Self.hasOpenedLedger() && s.Phase == Founded &&
-		s.isOtherAttempt(v.Self.Ledger.Service)
+	leavesOpened := v.Self.hasOpenedLedger() && s.isOtherAttempt(v.Self.Ledger.Service)
 	return s.Verified && s.isServing() && s.Recoveries >= v.Self.Ledger.Recoveries &&
 		!v.isAbsent(s) && !leavesOpened
 }

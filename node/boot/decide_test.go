@@ -231,7 +231,7 @@ func TestDecide(t *testing.T) {
 		{"the same with the rule", member(survivor, rule), []Seen{waits("a", here)}, 30, GiveUp, "quorum of seats waits"},
 	} {
 		d := c.seconds * time.Second
-		elapsed := Elapsed{d, d, d, d, d}
+		elapsed := Elapsed{d, d, d, d, d, d}
 		if c.self.HasPrimary {
 			elapsed.NoPrimary = 0
 		}

@@ -3,12 +3,14 @@
 package boot
 
 import (
+	"bytes"
 	"crypto/x509"
 	"encoding/json"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"concordat/governance/tables"
 	"concordat/ledger/base/textfile"
@@ -68,23 +70,40 @@ func (m *memo) authoritiesFor(named []*x509.Certificate) []*x509.Certificate {
 	return certs
 }
 
-// saveMemo writes the file when the seats, the authority or the service have changed. A folder that
-// cannot be written gets none.
+// memoCheckInterval is the time between two looks at the file.
+const memoCheckInterval = 5 * time.Second
+
+// memoKeeper is what a serving node wants in the file.
+type memoKeeper struct {
+	memo
+	service   string // for which Named was read
+	checkedAt time.Time
+	hasWarned bool
+}
+
+// saveMemo writes the file if it is out of date or lost.
 func (b *Boot) saveMemo(tx *kv.Tx, seats []Seat, service string) {
+	k := &b.keeper
 	authority, _, _ := tables.Authority.Get(tx) // a row that cannot be read is none
-	m := memo{Authority: authority.Cert}
-	for _, seat := range seats {
-		m.Addresses = append(m.Addresses, seat.Address)
+	var addresses []string
+	for _, seat := range seats[:min(len(seats), maxSalvaged)] {
+		addresses = append(addresses, seat.Address)
 	}
-	if b.memoService == service && b.memo.Authority == m.Authority &&
-		slices.Equal(b.memo.Addresses, m.Addresses) {
+	if k.service != service || k.Authority != authority.Cert {
+		k.Named = listKeyIDs(b.cfg.Node.NamedCertificates())
+	} else if slices.Equal(k.Addresses, addresses) && time.Since(k.checkedAt) < memoCheckInterval {
 		return
 	}
-	m.Named = listKeyIDs(b.cfg.Node.NamedCertificates())
-	b.memo, b.memoService = m, service
-	text, _ := json.Marshal(m) // texts cannot fail
+	k.Addresses, k.Authority = addresses, authority.Cert
+	k.service, k.checkedAt = service, time.Now()
+	text, _ := json.Marshal(k.memo) // texts cannot fail
+	if stored, _ := json.Marshal(b.cfg.Folders.readMemo()); bytes.Equal(stored, text) {
+		return
+	}
 	path := filepath.Join(b.cfg.Folders.Own, memoName)
-	if err := outputs.Write(chunk.OS, path, text, outputs.ReadableMode); err != nil {
+	err := outputs.Write(chunk.OS, path, text, outputs.ReadableMode)
+	if err != nil && !k.hasWarned {
+		k.hasWarned = true
 		b.cfg.Log.Warn("boot: with an empty ledger disk, this node would not find its service: let it write beside command.service_certificate_file", "err", err)
 	}
 }

@@ -26,7 +26,7 @@ func (s *Seen) showsOpening() bool {
 	return s.Phase == Open || s.isSuccessor() || s.hasOpenedLedger()
 }
 
-// mayHaveOpened reports whether the node's unopened ledger may have got its opening on another disk.
+// mayHaveOpened reports whether another disk may have the opening that this node's ledger lacks.
 // Members vote once all seats are taken. From then on, each seat must show that it has no opening:
 // a node that has one joins no other attempt, which could therefore never open.
 func (v *View) mayHaveOpened() bool {
@@ -37,7 +37,8 @@ func (v *View) mayHaveOpened() bool {
 
 // mayFoundAgain reports whether the founder's unopened service has ended for good. Half of its
 // voters then wait, so the others have no quorum, and one of those that wait knows the last group.
-// The ledger here may be old, so the largest group that any of them knows counts.
+// The ledger here may be old, so the largest group that any of them knows counts. A node may get
+// its seat before it has a ledger. It knows no group then, and counts only if all seats wait.
 func (v *View) mayFoundAgain() bool {
 	own := v.Self.Unopened
 	ended, voters := map[string]bool{v.Self.Node: true}, own.Voters
@@ -46,7 +47,14 @@ func (v *View) mayFoundAgain() bool {
 			ended[s.Node], voters = true, max(voters, s.Unopened.Voters)
 		}
 	}
-	return v.Self.IsFounder && own.Service != "" && !v.mayHaveOpened() && 2*len(ended) >= voters
+	hasLeft := func(s *Seen) bool {
+		return ended[s.Node] || s.Phase == Waiting && s.Unopened.Service != own.Service
+	}
+	count := len(ended)
+	if len(v.missingSeats(hasLeft)) == 0 {
+		count = max(count, own.Voters)
+	}
+	return v.Self.IsFounder && own.Service != "" && !v.mayHaveOpened() && 2*count >= voters
 }
 
 // isOtherAttempt reports whether a founder has begun this node's service again, after another one.

@@ -36,6 +36,7 @@ func TestTheFounderBeginsAgainOnlyIfItsServiceHasEndedUnopened(t *testing.T) {
 		"two of three have ended":   {founder(3), []Seen{unopened(3)}, FoundAgain},
 		"the third may have opened": {complete, []Seen{unopened(3)}, Wait},
 		"the third has not":         {complete, []Seen{unopened(3), waits("c", Position{})}, FoundAgain},
+		"the others have no ledger": {founder(3), []Seen{empty, waits("c", Position{})}, FoundAgain},
 		"the second misses a seat":  {founder(3), []Seen{unsure}, Wait},
 		"the group has grown":       {founder(3), []Seen{unopened(5)}, Wait},
 		"one has lost its disk":     {founder(3), []Seen{empty}, Wait},
@@ -53,4 +54,6 @@ func TestANodeWithAnOpenedLedgerJoinsNoOtherAttempt(t *testing.T) {
 	attempt := with(serves("a", "new", 0), func(s *Seen) { s.Phase, s.Attempt = Founded, 1 })
 	fixture.Equal(t, Decide(&View{Self: waiter(), Seen: []Seen{attempt}}).Action, Wait)
 	fixture.Equal(t, Decide(&View{Self: waiter(emptied), Seen: []Seen{attempt}}).Action, Join)
+	attempt.Phase = Open
+	fixture.Equal(t, Decide(&View{Self: waiter(), Seen: []Seen{attempt}}).Action, Wait)
 }

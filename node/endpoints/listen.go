@@ -40,10 +40,10 @@ func (l Listeners) Close() {
 
 // FitSessions lowers the caps of all interfaces, before they serve. The node's row keeps the
 // configured ones, or the node would lose its seat.
-func (l Listeners) FitSessions(fit func(configured int) int) {
+func (l Listeners) FitSessions(fit func(soft, hard int) (int, int)) {
 	for _, i := range l {
 		caps := &i.iface.Limits
-		caps.SoftCap, caps.HardCap = fit(caps.SoftCap), fit(caps.HardCap)
+		caps.SoftCap, caps.HardCap = fit(caps.SoftCap, caps.HardCap)
 	}
 }
 

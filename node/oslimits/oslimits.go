@@ -3,20 +3,25 @@
 // Package budget divides the memory.
 package oslimits
 
-import "fmt"
+import (
+	"fmt"
+	"sort"
+)
 
 // Needs are those of a node's configuration and program.
 type Needs struct {
-	Sessions int64 // of all interfaces together
+	Sessions []int64 // the hard cap of each interface
 	// InterpreterSpace is the address space that each JavaScript interpreter reserves, or 0.
 	InterpreterSpace int64
-	Cores            int64
+	// GovernanceInterpreters are those that applications leave to members.
+	GovernanceInterpreters int64
+	Cores                  int64
 }
 
 // Plan fits a node into its limits. A field that is 0 leaves its default as it is.
 type Plan struct {
-	// SessionsPerMille is the part of its configured sessions that each interface may have.
-	SessionsPerMille int64
+	// SessionsPerInterface replaces each hard cap that is above it.
+	SessionsPerInterface int
 	// TablesPerStore bounds the open files of the state, and those of the index.
 	TablesPerStore int
 	// Handshakes bounds the connections at the peer port that are not authenticated yet.
@@ -32,12 +37,13 @@ type Shortage struct {
 	IsFatal bool
 }
 
-// FitSessions returns what is left of a configured number of sessions.
-func (p *Plan) FitSessions(configured int) int {
-	if p.SessionsPerMille == 0 {
-		return configured
+// FitSessions returns what is left of an interface's caps.
+func (p *Plan) FitSessions(soft, hard int) (int, int) {
+	most := p.SessionsPerInterface
+	if most == 0 || hard <= most {
+		return soft, hard
 	}
-	return max(int(int64(configured)*p.SessionsPerMille/1000), 1)
+	return min(soft, max(most-1-most/100, 1)), most
 }
 
 const (
@@ -46,9 +52,8 @@ const (
 	reservedFiles = 1536
 	minOpenFiles  = 256
 
-	// wantedInterpreters covers those that are kept between calls, and as many that run. A vote
-	// needs minInterpreters: for the constitution, a ballot and the compiler.
-	wantedInterpreters, minInterpreters = 256, 3
+	// wantedInterpreters covers those that are kept between calls, and as many that run.
+	wantedInterpreters = 256
 	// minOtherSpace is kept for Go's heap, its stacks and the program, or a fourth if that is more.
 	minOtherSpace = 3 << 30
 
@@ -60,7 +65,7 @@ const (
 // Fit returns the plan for some needs.
 func (l Limits) Fit(n Needs) (p Plan) {
 	p.fitFiles(l.OpenFiles, n.Sessions)
-	p.fitAddressSpace(l.AddressSpace, n.InterpreterSpace)
+	p.fitAddressSpace(l.AddressSpace, n.InterpreterSpace, n.GovernanceInterpreters)
 	if wanted := 2*n.Cores + spareThreads; l.Threads < wanted {
 		p.report(false, "the node may have %d threads, and exits if a slow disk takes more: allow %d, with systemd's TasksMax and LimitNPROC, `ulimit -u`, or the kubelet's podPidsLimit", l.Threads, wanted)
 	}
@@ -75,7 +80,8 @@ func (p *Plan) report(isFatal bool, format string, args ...any) {
 }
 
 // fitFiles gives clients at most half of too few descriptors.
-func (p *Plan) fitFiles(limit, sessions int64) {
+func (p *Plan) fitFiles(limit int64, caps []int64) {
+	sessions := sumUpTo(caps, None)
 	wanted := reservedFiles + sessions
 	if limit >= wanted {
 		return
@@ -88,13 +94,24 @@ func (p *Plan) fitFiles(limit, sessions int64) {
 	reserved := min(reservedFiles, max(limit/2, limit-sessions))
 	p.TablesPerStore, p.Handshakes = int(reserved/3), int(reserved/12)
 	if admitted := limit - reserved; admitted < sessions {
-		p.SessionsPerMille = max(1000*admitted/sessions, 1)
+		// The largest caps give way first, so that an operator's small interface keeps its own.
+		p.SessionsPerInterface = max(1, sort.Search(int(admitted), func(each int) bool {
+			return sumUpTo(caps, int64(each)+1) > admitted
+		}))
 		p.report(false, "the node may have %d open files, so it admits %d clients in place of %d: %s",
-			limit, p.FitSessions(int(sessions)), sessions, remedy)
+			limit, sumUpTo(caps, int64(p.SessionsPerInterface)), sessions, remedy)
 	}
 }
 
-func (p *Plan) fitAddressSpace(limit, each int64) {
+// sumUpTo adds numbers, each as far as it is below a bound.
+func sumUpTo(numbers []int64, bound int64) (sum int64) {
+	for _, n := range numbers {
+		sum += min(n, bound)
+	}
+	return sum
+}
+
+func (p *Plan) fitAddressSpace(limit, each, kept int64) {
 	if limit == None || each == 0 {
 		return
 	}
@@ -103,9 +120,9 @@ func (p *Plan) fitAddressSpace(limit, each int64) {
 		return
 	}
 	const cause = "the node may have %.1f GiB of address space, and each JavaScript interpreter reserves %d GiB that it does not use, so %s: remove that limit, which is systemd's LimitAS or `ulimit -v`, and bound its memory with MemoryMax or `ulimit -d`"
-	effect := fmt.Sprintf("only %d scripts run at once", fitting)
-	if p.Interpreters = fitting; fitting < minInterpreters {
+	effect := fmt.Sprintf("the app has only %d at once", fitting-kept)
+	if p.Interpreters = fitting; fitting <= kept {
 		effect = "it can serve no app and count no vote"
 	}
-	p.report(fitting < minInterpreters, cause, float64(limit)/(1<<30), each>>30, effect)
+	p.report(fitting <= kept, cause, float64(limit)/(1<<30), each>>30, effect)
 }

@@ -7,7 +7,9 @@ import (
 	"concordat/tests/fixture"
 )
 
-var defaults = Needs{Sessions: 1010, InterpreterSpace: 4 << 30, Cores: 8}
+var defaults = Needs{
+	Sessions: []int64{1010}, InterpreterSpace: 4 << 30, GovernanceInterpreters: 2, Cores: 8,
+}
 
 func limitsWith(change func(*Limits)) Limits {
 	l := Limits{OpenFiles: 4096, AddressSpace: None, Threads: 4915, Mappings: 65530}
@@ -36,8 +38,10 @@ func TestUsualLimitsChangeNothing(t *testing.T) {
 func TestClientsNeverGetTheLastDescriptors(t *testing.T) {
 	for _, sessions := range []int64{10, 1010, 50_000} {
 		for limit := int64(minOpenFiles); limit < reservedFiles+sessions; limit += 97 {
-			p := limitsWith(func(l *Limits) { l.OpenFiles = limit }).Fit(Needs{Sessions: sessions})
-			admitted := p.FitSessions(int(sessions))
+			p := limitsWith(func(l *Limits) { l.OpenFiles = limit }).Fit(Needs{
+				Sessions: []int64{sessions},
+			})
+			_, admitted := p.FitSessions(int(sessions), int(sessions))
 			left := limit - int64(admitted+2*p.TablesPerStore+p.Handshakes)
 			fixture.Equal(t, left >= minOpenFiles/8, true, limit, sessions, left)
 			fixture.Equal(t, len(p.Shortages) == 1, int64(admitted) < sessions, limit, sessions)
@@ -50,10 +54,10 @@ func TestEachShortageNamesItsRemedy(t *testing.T) {
 		change  func(*Limits)
 		isFatal bool
 	}{
-		"admits 511 clients in place of 1010: allow 2546": {func(l *Limits) { l.OpenFiles = 1024 }, false},
+		"admits 512 clients in place of 1010: allow 2546": {func(l *Limits) { l.OpenFiles = 1024 }, false},
 		"LimitNOFILE":                {func(l *Limits) { l.OpenFiles = 100 }, true},
 		"can serve no app":           {func(l *Limits) { l.AddressSpace = 4e9 }, true},
-		"only 6 scripts run at once": {func(l *Limits) { l.AddressSpace = 32 << 30 }, false},
+		"the app has only 1 at once": {func(l *Limits) { l.AddressSpace = 16 << 30 }, false},
 		"allow 144":                  {func(l *Limits) { l.Threads = 50 }, false},
 		"vm.max_map_count":           {func(l *Limits) { l.Mappings = 1000 }, false},
 	} {
@@ -66,5 +70,14 @@ func TestEachShortageNamesItsRemedy(t *testing.T) {
 
 func TestAnEngineWithoutReservedAddressesNeedsNone(t *testing.T) {
 	l := limitsWith(func(l *Limits) { l.AddressSpace = 4e9 })
-	fixture.DeepEqual(t, l.Fit(Needs{Sessions: 1010}), Plan{})
+	fixture.DeepEqual(t, l.Fit(Needs{Sessions: []int64{1010}}), Plan{})
+}
+
+func TestALargeCapLeavesOtherInterfacesTheirs(t *testing.T) {
+	p := limitsWith(func(*Limits) {}).Fit(Needs{Sessions: []int64{1_000_000, 100}})
+	soft, hard := p.FitSessions(90, 100)
+	fixture.Equal(t, [2]int{soft, hard}, [2]int{90, 100})
+	soft, hard = p.FitSessions(999_000, 1_000_000)
+	fixture.Equal(t, hard, 4096-reservedFiles-100)
+	fixture.Equal(t, soft < hard, true)
 }

@@ -6,8 +6,9 @@ import (
 	"errors"
 	"log/slog"
 	"os"
-	"runtime"
+	goruntime "runtime"
 
+	"concordat/js-apps/runtime"
 	"concordat/js-apps/runtime/region"
 	"concordat/node/config"
 	"concordat/node/oslimits"
@@ -16,14 +17,15 @@ import (
 // FitLimits returns the plan for a node with a configuration, if it ran in this process.
 func FitLimits(c *config.Node) oslimits.Plan {
 	needs := oslimits.Needs{
-		InterpreterSpace: region.ReservedBytes(), Cores: int64(runtime.GOMAXPROCS(0)),
+		InterpreterSpace: region.ReservedBytes(), Cores: int64(goruntime.GOMAXPROCS(0)),
+		GovernanceInterpreters: runtime.KeptForGovernance,
 	}
 	for _, i := range c.Network.RPC {
 		sessions := uint64(config.DefaultHardCap)
 		if i.HardCap != nil {
 			sessions = *i.HardCap
 		}
-		needs.Sessions += int64(sessions) // the configuration bounds it
+		needs.Sessions = append(needs.Sessions, int64(sessions)) // the configuration bounds it
 	}
 	return oslimits.Read(os.DirFS("/")).Fit(needs)
 }

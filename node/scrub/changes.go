@@ -6,6 +6,9 @@ package scrub
 import (
 	"os"
 	"path/filepath"
+
+	"concordat/ledger/chunk"
+	"concordat/ledger/snapshot"
 )
 
 // maxWatched bounds the newest ledger files that each round looks at.
@@ -14,7 +17,8 @@ const maxWatched = 64
 // fileStamp tells versions of a file apart.
 type fileStamp struct{ size, modified int64 }
 
-// findChanged returns those of the newest files that differ from the round before.
+// findChanged returns those of the newest files that differ from the round before, or are new and
+// cut.
 func (s *Scrubber) findChanged(chunks []File) (changed []File) {
 	paths := map[File]string{}
 	for _, f := range chunks[max(len(chunks)-maxWatched, 0):] {
@@ -32,9 +36,24 @@ func (s *Scrubber) findChanged(chunks []File) (changed []File) {
 			continue // the listing finds what is missing
 		}
 		s.stamps[f] = fileStamp{info.Size(), info.ModTime().UnixNano()}
-		if old, ok := before[f]; ok && old != s.stamps[f] {
+		if old, isKnown := before[f]; isKnown && old != s.stamps[f] || !isKnown && isCut(f, path) {
 			changed = append(changed, f)
 		}
 	}
 	return changed
+}
+
+// isCut reads only the frame of a file. To verify each new one would take all the time.
+func isCut(f File, path string) bool {
+	if name, ok := chunk.ParseName(f.Name); ok {
+		dir := filepath.Dir(path)
+		_, _, err := chunk.ReadRunFromFile(chunk.OS, dir, name, name.Last, name.Last, 1)
+		return err != nil
+	}
+	file, err := chunk.OS.Open(path)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	return snapshot.CheckSize(file) != nil
 }

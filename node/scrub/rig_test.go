@@ -125,7 +125,10 @@ func (r *rig) listPeers() (list []history.ReadFunc) {
 func (r *rig) flip(dir, name string, offset int, bits byte) {
 	b := fixture.File(r.t, dir, name)
 	b[offset] ^= bits
-	fixture.Write(r.t, filepath.Join(dir, name), b)
+	path := filepath.Join(dir, name)
+	before := fixture.Must(os.Stat(path))(r.t)
+	fixture.Write(r.t, path, b)
+	fixture.Check(r.t, os.Chtimes(path, time.Time{}, before.ModTime())) // as after a disk's fault
 }
 
 func (r *rig) remove(names ...string) {

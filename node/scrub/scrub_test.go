@@ -203,4 +203,8 @@ func TestAFileThatAnotherProgramCutsDoesNotWaitForTheNextPass(t *testing.T) {
 	fixture.Check(t, os.Truncate(filepath.Join(r.dir, middle), 100))
 	r.peers = []string{r.good}
 	r.expectMended()
+
+	clear(r.stamps) // as if the file had been completed since the last round
+	fixture.Check(t, os.Truncate(filepath.Join(r.dir, middle), 100))
+	r.expectMended()
 }

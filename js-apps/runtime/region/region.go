@@ -98,12 +98,18 @@ type Region struct {
 // handles has the Handle of every Region that is not closed.
 var handles sync.Map
 
-// New makes a region that has the constants. It returns nil if there is no memory.
+// New makes a region that has the constants. It returns nil if there is no memory, or the limit is
+// reached.
 func New(host Host) *Region {
 	r := &Region{Host: host, libc: *libc.NewTLS(), Key0: drawKey(), Key1: drawKey() | 1}
 	r.Libc = &r.libc
 	handles.Store(r.Handle(), nil)
-	if !countNew() || !r.reserve() {
+	if !countNew() {
+		r.Close()
+		return nil
+	}
+	hasMemory := r.reserve()
+	if lacksMemory.Store(!hasMemory); !hasMemory {
 		r.Close()
 		return nil
 	}

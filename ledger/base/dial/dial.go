@@ -43,7 +43,8 @@ func Context(ctx context.Context, network, address string) (net.Conn, error) {
 // not count for the timers of package silence. Each error is a *net.OpError.
 func (d Dialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	if d.connect == nil {
-		plain := net.Dialer{Timeout: cmp.Or(d.Timeout, defaultTimeout), KeepAliveConfig: d.KeepAlive}
+		timeout := cmp.Or(d.Timeout, defaultTimeout)
+		plain := net.Dialer{Timeout: timeout, KeepAliveConfig: d.KeepAlive}
 		d.connect = plain.DialContext
 	}
 	host, port := splitName(address)
@@ -97,9 +98,11 @@ func Handshake(ctx context.Context, conn net.Conn, conf *tls.Config,
 // NewTransport returns a transport with the settings of http.DefaultTransport, which include the
 // proxies of the environment.
 func NewTransport() *http.Transport {
-	t := http.DefaultTransport.(*http.Transport).Clone()
-	t.DialContext = Context
-	return t
+	return &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DialContext: Context, ForceAttemptHTTP2: true,
+		MaxIdleConns: 100, IdleConnTimeout: 90 * time.Second,
+		TLSHandshakeTimeout: 10 * time.Second, ExpectContinueTimeout: time.Second,
+	}
 }
 
 // Lookup returns the addresses that the name server has for a host now.
@@ -128,6 +131,9 @@ func Await(ctx context.Context, urls ...string) {
 		u, err := url.Parse(strings.TrimSpace(text))
 		if err != nil {
 			continue // its client reports that
+		}
+		if proxy, _ := http.ProxyFromEnvironment(&http.Request{URL: u}); proxy != nil {
+			continue // which resolves the name
 		}
 		all.Go(func() {
 			host, _ := splitName(net.JoinHostPort(u.Hostname(), "0"))

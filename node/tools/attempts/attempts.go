@@ -27,7 +27,7 @@ const FileName = "founding.json"
 var (
 	ErrVoted    = errors.New("you have voted by hand in an earlier service of this invitation, which may have opened")
 	ErrNotLater = errors.New("it is no later attempt of that founding")
-	ErrLeft     = errors.New("the founder has begun again, and you have joined the new service")
+	ErrByHand   = errors.New("the founder has begun again, so a vote by hand could open a second service: vote for the opening with `concordat join INVITATION --wait`, and for all else after it")
 )
 
 // record is the attempt in which a member takes part. A folder that an earlier release has joined
@@ -73,14 +73,15 @@ func (f Folder) Move(ctx context.Context, service string, attempt uint64) error 
 }
 
 // Vote must succeed before a member votes by hand in a service that is not open. Unlike a follower,
-// it may do so while the founder's node alone can commit, so it stays with that service.
+// it may do so while the founder's node alone can commit. So it then stays with that service, and
+// does not vote by hand at all in a later attempt, since an earlier one may have opened.
 func (f Folder) Vote(ctx context.Context, service string) error {
 	return f.update(ctx, func(r *record) error {
-		if r.Service = cmp.Or(r.Service, service); r.Service == service {
-			r.HasVoted = true
-		} else if r.Attempt > 0 {
-			return ErrLeft
+		if r.Attempt > 0 {
+			return ErrByHand
 		}
+		r.Service = cmp.Or(r.Service, service)
+		r.HasVoted = r.HasVoted || r.Service == service
 		return nil
 	})
 }

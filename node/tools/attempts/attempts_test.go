@@ -6,20 +6,24 @@ import (
 	"concordat/tests/fixture"
 )
 
-func TestAMemberMovesOnlyForwardAndOnlyBeforeItsVote(t *testing.T) {
+func TestAMemberMovesOnlyForward(t *testing.T) {
 	f, ctx := Folder(t.TempDir()), t.Context()
 	fixture.Check(t, f.Join(ctx, "invitation", "first", 0))
 	fixture.Fails(t, f.Move(ctx, "twin", 0), ErrNotLater)
 	fixture.Check(t, f.Move(ctx, "third", 2))
+	fixture.Check(t, f.Move(ctx, "third", 2)) // as another process may
 	fixture.Fails(t, f.Move(ctx, "second", 1), ErrNotLater)
-	fixture.Fails(t, f.Vote(ctx, "first"), ErrLeft)
+	fixture.Fails(t, f.Vote(ctx, "first"), ErrByHand)
+	fixture.Fails(t, f.Vote(ctx, "third"), ErrByHand)
+}
 
-	fixture.Check(t, f.Vote(ctx, "third"))
-	fixture.Check(t, f.Join(ctx, "invitation", "third", 2)) // as another process may
-	fixture.Check(t, f.Move(ctx, "third", 2))
-	fixture.Fails(t, f.Move(ctx, "fourth", 3), ErrVoted)
-	fixture.Fails(t, f.Move(ctx, "twin", 2), ErrVoted)
-	fixture.Fails(t, f.Join(ctx, "invitation", "twin", 2), ErrVoted, "after the pin was removed")
+func TestAMemberWhoHasVotedByHandStays(t *testing.T) {
+	f, ctx := Folder(t.TempDir()), t.Context()
+	fixture.Check(t, f.Join(ctx, "invitation", "first", 0))
+	fixture.Check(t, f.Vote(ctx, "first"))
+	fixture.Check(t, f.Join(ctx, "invitation", "first", 0))
+	fixture.Fails(t, f.Move(ctx, "second", 1), ErrVoted)
+	fixture.Fails(t, f.Join(ctx, "invitation", "twin", 0), ErrVoted, "after the pin was removed")
 	fixture.Check(t, f.Join(ctx, "another invitation", "new", 0))
 }
 

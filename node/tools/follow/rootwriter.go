@@ -30,6 +30,7 @@ type rootWriter struct {
 	recordedAt              time.Time // when it last tried to record a root on the ledger
 	// aheadSince is since when the memory has known of an open service ahead of the head.
 	aheadSince time.Time
+	gaps       gapFinder
 }
 
 func (k *rootWriter) updateMemory(ctx context.Context) {
@@ -42,6 +43,7 @@ func (k *rootWriter) updateMemory(ctx context.Context) {
 		}
 	}
 	alertOnError("the memory", errors.Join(k.restoreRoot(), k.advanceRoot(ctx)))
+	alertOnError("the copy", k.gaps.check(k.follower.view.Load()))
 	alertOnError("the certificate authority", k.updateAuthorityFiles())
 	root := k.root.Load()
 	if root != nil {

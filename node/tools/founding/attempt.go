@@ -84,5 +84,6 @@ func (s *session) recordAttempt(ctx context.Context) error {
 	if s.isPinStored {
 		return nil
 	}
-	return explainRefusal(attempts.Folder(s.folder.dir).Join(ctx, s.invitation, s.pinned, s.attempt))
+	record := attempts.Folder(s.folder.dir)
+	return explainRefusal(record.Join(ctx, s.invitation, s.pinned, s.attempt))
 }

@@ -216,7 +216,8 @@ func (f *Folder) PublicPart(urls []string, memory string) (Files, error) {
 		if err := addFile(files, acceptedFile, f.Profile.Invitation); err != nil {
 			return nil, err
 		}
-		if text, err := readFile(f.path(attempts.FileName)); err == nil { // or it has pinned nothing
+		// A folder that has pinned nothing lacks this file.
+		if text, err := readFile(f.path(attempts.FileName)); err == nil {
 			files[attempts.FileName] = text
 		}
 	}

@@ -139,10 +139,15 @@ func describeStart(s *Seat) string {
 	switch {
 	case s.Stuck:
 		return "but its disk hangs: its operator has to check that disk, and restart the node"
-	case s.Idle, s.Phase == boot.Waiting && s.WaitingFor != "":
-		return fmt.Sprintf("but gets no further, because %s. If that lasts, its operator runs `concordat doctor`, and if that finds nothing, removes node/ and runs `concordat join URL`, and for pods `concordat kubernetes export`", quote(s.WaitingFor))
+	case !s.Idle && (s.Phase != boot.Waiting || s.WaitingFor == ""):
+		return "and needs time: " + startPhases[s.Phase]
 	}
-	return "and needs time: " + startPhases[s.Phase]
+	text := "but gets no further, because " + quote(s.WaitingFor) +
+		". If that lasts, its operator runs `concordat doctor --config node/config.json`"
+	if s.Phase == boot.Waiting && s.Floor.IsZero() { // it has no ledger that it could use
+		text += "; and if that finds nothing, moves node/ aside and runs `concordat join URL`, or for a pod `concordat kubernetes export`"
+	}
+	return text
 }
 
 func describeWaiting(p *nodeapi.Progress) string {

@@ -41,6 +41,18 @@ func TestStatusSaysWhoMustDoWhat(t *testing.T) {
 		}, {
 			func(f *Facts) {
 				f.Progress[1].SilentMillis = nil
+				f.Seats = []Seat{{Address: "bob:8000", Phase: boot.Waiting, WaitingFor: "a name"}}
+			},
+			"bob's node is silent", "moves node/ aside and runs `concordat join URL`", NotReady,
+		}, {
+			func(f *Facts) {
+				f.Progress[1].SilentMillis = nil
+				f.Seats = []Seat{{Address: "bob:8000", Phase: boot.Joining, Idle: true}}
+			},
+			"bob's node is silent", "bob's node runs, but gets no further", NotReady,
+		}, {
+			func(f *Facts) {
+				f.Progress[1].SilentMillis = nil
 				f.Seats = []Seat{{Address: "other:8000", Phase: boot.Joining}}
 			},
 			"bob's node is silent", "bob has to start its node", NotReady,

@@ -22,6 +22,7 @@ type Seat struct {
 	Phase       boot.Phase
 	WaitingFor  string `json:"waiting_for"`
 	Position    boot.Position
+	Floor       boot.Position
 	Time        int64
 	Retired     bool
 	Stuck, Idle bool

@@ -85,7 +85,8 @@ func (s *Suite) loadTests(ctx context.Context) error {
 
 func (s *Suite) findTestFiles(root fs.FS) error {
 	err := fs.WalkDir(root, testFolder, func(name string, d fs.DirEntry, err error) error {
-		if err == nil && !d.IsDir() && !foreign.IsHarmless(d.Name()) && strings.HasSuffix(name, testSuffix) {
+		isTest := err == nil && !d.IsDir() && strings.HasSuffix(name, testSuffix)
+		if isTest && !foreign.IsHarmless(d.Name()) {
 			s.files = append(s.files, name)
 		}
 		return err

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"syscall"
 	"testing"
 
@@ -191,4 +192,31 @@ func TestAFoundingSurvivesAPowerCutBeforeItsFirstSignature(t *testing.T) {
 	fixture.Check(t, os.WriteFile(alice.Path("node/ledger/ledger_1"), make([]byte, 5000), 0o600))
 	bootAll(list)
 	checkOpenAmong(t, 1, list, 0)
+}
+
+// The service has opened, which Bob has not seen. While his node is off, Alice shows him another.
+func TestAFounderGetsNoVoteByHandInALaterAttempt(t *testing.T) {
+	t.Parallel()
+	list := initMembers(t, "alice", "bob", "carol")
+	alice, bob, carol := list[0], list[1], list[2]
+	seatAll(t, list)
+	bob.StartFollower()
+	bob.Follower.WaitOutput("voted for the opening")
+	bob.Follower.Kill()
+	carol.StartFollower()
+	carol.WaitFollowing()
+	status := carol.Run("concordat status").Out
+	fingerprint := regexp.MustCompile(`Fingerprint: +([0-9a-f]{40})`).FindStringSubmatch(status)[1]
+	killNodes(list[:2])
+	fixture.Check(t, os.Rename(alice.Path("node/ledger"), alice.Path("kept")))
+	fixture.Write(t, alice.Path("node/instruction"), "found\n1\n")
+	alice.StartNode()
+	alice.Node.WaitOutput("node started")
+
+	bob.Run(joinLine(bob)).Exits(0).PrintsAnywhere("has begun again")
+	bob.Run("concordat gov new transition_service_to_open --vote --url https://" + alice.Address).
+		Fails().PrintsStderr("a vote by hand could open a second service")
+	bob.Run("concordat join https://" + carol.Address + " --fingerprint " + fingerprint).Exits(0)
+	fixture.SlicesEqual(t, fixture.File(t, bob.Path("ca_cert.pem")),
+		fixture.File(t, carol.Path("ca_cert.pem")))
 }

@@ -21,7 +21,7 @@ func openFile(t *testing.T, dir string) (path string) {
 	t.Helper()
 	service.Wait(t, "a file is open in "+dir, func() bool {
 		files := fixture.Must(filepath.Glob(filepath.Join(dir, "ledger", "ledger_*")))(t)
-		i := slices.IndexFunc(files, func(f string) bool { return !strings.Contains(filepath.Base(f), ".") })
+		i := slices.IndexFunc(files, func(f string) bool { return filepath.Ext(f) == "" })
 		if i >= 0 {
 			path = files[i]
 		}
@@ -61,12 +61,13 @@ func TestANodeStopsForWhatItCannotUndoAndThenRejoins(t *testing.T) {
 	carol := c.all[2]
 	dir := carol.Path("node/ledger")
 	c.pass("new set_node_replacement --silent-seconds 2 --settle-seconds 1") // as after a crash
+
 	restartNode(carol, "true") // in a mount namespace of its own
 	for _, fault := range []struct {
 		says  string
 		cause func() error
 	}{
-		{"has cut or overwritten this file", func() error {
+		{"has cut this file", func() error {
 			return os.Truncate(openFile(t, carol.Path("node")), 100)
 		}},
 		{"removed, moved or mounted over", func() error { return os.Rename(dir, dir+".moved") }},
@@ -92,6 +93,15 @@ func TestAFollowerKeepsItsCopyAndItsMemory(t *testing.T) {
 	c.write(alice)
 	fixture.Check(t, os.Remove(openFile(t, alice.Path("follower"))))
 	alice.Follower.WaitOutput("which the follower has written again")
+	for range 2 {
+		c.pass("new trigger_ledger_chunk")
+		c.write(alice)
+	}
+	service.Wait(t, "the follower has two complete files", func() bool {
+		return len(fixture.Find(t, alice.Path("follower/ledger/*.committed"))) >= 2
+	})
+	fixture.Check(t, os.Remove(fixture.Find(t, alice.Path("follower/ledger/ledger_1-*"))[0]))
+	awaitStatus(t, alice, "lacks the file with entry 1")
 	alice.Node.Kill() // so that no newer root replaces the file
 	memory := alice.Path("follower/memory/root.json")
 	service.Wait(t, "the memory is written again", func() bool {
@@ -109,6 +119,10 @@ func TestTheFoundersNodeRejoinsWithAnEmptyDiskAfterARecovery(t *testing.T) {
 	c := found(t)
 	alice, bob := c.all[0], c.all[1]
 	c.write(alice)
+	fixture.Check(t, os.Remove(alice.Path("node/rejoin.json")))
+	service.Wait(t, "the node writes its file again", func() bool {
+		return len(fixture.Find(t, alice.Path("node/rejoin.json"))) == 1
+	})
 	orgs.CutPower(c.all)
 	for _, o := range c.all[1:] {
 		o.Boot()
@@ -151,7 +165,8 @@ func TestABackupThatIsGoneIsNoOrdinarySuccess(t *testing.T) {
 		fixture.Tree(t, alice.Path("nas/backup"), map[string]string{name: "view"})
 	}
 	alice.Run("concordat backup verify nas/backup").Exits(0)
-	fixture.Equal(t, strings.Contains(alice.Run(run).Exits(0).PrintsNoStderr().Out, "is new"), false)
+	second := alice.Run(run).Exits(0).PrintsNoStderr()
+	fixture.Equal(t, strings.Contains(second.Out, "is new"), false)
 	fixture.Write(t, alice.Path("nas/backup/ledger/ledger_1-2.committed.bak"), "data")
 	alice.Run("concordat backup verify nas/backup").Exits(4)
 
@@ -167,4 +182,8 @@ func TestABackupThatIsGoneIsNoOrdinarySuccess(t *testing.T) {
 	awaitStatus(t, alice, "no backup has reported")
 	alice.Run(run).Exits(0).PrintsStderr(gone)
 	awaitStatus(t, alice, "was gone from its place")
+
+	fixture.Check(t, os.RemoveAll(alice.Path("nas")))
+	alice.Run("concordat backup retire nas/backup").Exits(0)
+	alice.Run(run).Exits(0).PrintsNoStderr()
 }

@@ -70,7 +70,8 @@ func (c *consortium) write(o *orgs.Org) {
 	c.t.Helper()
 	node, key := o.Client(), fmt.Sprint(len(c.committed))
 	service.RetryUntil(c.t, "a write at the node of "+o.Name, func() error {
-		_, err := service.SendCommitted(c.t.Context(), node, http.MethodPut, "/app/values/"+key, "v")
+		path := "/app/values/" + key
+		_, err := service.SendCommitted(c.t.Context(), node, http.MethodPut, path, "v")
 		return err
 	})
 	c.committed = append(c.committed, key)

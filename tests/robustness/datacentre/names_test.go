@@ -78,9 +78,11 @@ func serveNames(t *testing.T, o *orgs.Org, ip string) *atomic.Pointer[nameFault]
 
 // swallowConnections makes a port of 127.0.0.2 behave as one behind a firewall: its queue is full.
 func swallowConnections(t *testing.T, port int) {
-	fd := fixture.Must(syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0))(t)
+	const stream = syscall.SOCK_STREAM | syscall.SOCK_CLOEXEC
+	fd := fixture.Must(syscall.Socket(syscall.AF_INET, stream, 0))(t)
 	t.Cleanup(func() { _ = syscall.Close(fd) })
-	fixture.Check(t, syscall.Bind(fd, &syscall.SockaddrInet4{Port: port, Addr: [4]byte{127, 0, 0, 2}}))
+	address := &syscall.SockaddrInet4{Port: port, Addr: [4]byte{127, 0, 0, 2}}
+	fixture.Check(t, syscall.Bind(fd, address))
 	fixture.Check(t, syscall.Listen(fd, 0))
 	conn := fixture.Must(net.Dial("tcp", fmt.Sprint("127.0.0.2:", port)))(t)
 	t.Cleanup(func() { _ = conn.Close() })

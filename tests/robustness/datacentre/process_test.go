@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -33,7 +34,7 @@ func TestAClientsPoolLeavesTheNodeItsDescriptors(t *testing.T) {
 	c := found(t)
 	carol := c.all[2]
 	restartNode(carol, "ulimit -n 300")
-	carol.Node.WaitOutput("so it admits 149 clients in place of 1010")
+	carol.Node.WaitOutput("so it admits 150 clients in place of 1010")
 	c.write(carol)
 	for range 400 {
 		conn, err := tls.Dial("tcp", carol.Address, &tls.Config{InsecureSkipVerify: true})
@@ -60,7 +61,7 @@ func TestANodeKnowsItsAddressSpace(t *testing.T) {
 
 	carol.Launch = launchAfter("ulimit -v 24000000")
 	carol.StartNode()
-	carol.Node.WaitOutput("only 4 scripts run at once")
+	carol.Node.WaitOutput("the app has only 2 at once")
 	c.write(carol)
 	node := carol.Client()
 	var callers sync.WaitGroup
@@ -68,7 +69,8 @@ func TestANodeKnowsItsAddressSpace(t *testing.T) {
 		callers.Go(func() {
 			a, err := node.At("https://"+carol.Address).
 				Do(t.Context(), http.MethodGet, "/app/values", nil, nil)
-			if err != nil || a.Status != http.StatusOK && a.Status != http.StatusServiceUnavailable {
+			expected := []int{http.StatusOK, http.StatusServiceUnavailable}
+			if err != nil || !slices.Contains(expected, a.Status) {
 				t.Errorf("a call has got %+v, %v", a, err)
 			}
 		})

@@ -6,6 +6,7 @@ import (
 	"crypto/rsa"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/pem"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -47,9 +48,9 @@ func TestKeysOfTheIssuerAreFetched(t *testing.T) {
 			base64.StdEncoding.EncodeToString(s.Certificate().Raw))
 	}))
 	defer s.Close()
-	usual := http.DefaultTransport
-	defer func() { http.DefaultTransport = usual }()
-	http.DefaultTransport = s.Client().Transport
+	// A process reads this once, and no other test here verifies a server.
+	t.Setenv("SSL_CERT_FILE", fixture.Save(t, "roots.pem",
+		string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}))))
 
 	thief := fixture.Must(rsa.GenerateKey(rand.Reader, 2048))(t)
 	key := s.TLS.Certificates[0].PrivateKey.(*rsa.PrivateKey)

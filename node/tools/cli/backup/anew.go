@@ -12,16 +12,16 @@ import (
 	"strconv"
 )
 
-// runNote is a file that says that this user has made a backup at a place. Nodes know that too,
+// runNote is a file that says that this user has run a backup. Nodes know that too,
 // but forget it in a power cut, after which a disk is most likely to be missing. "" is none.
 type runNote string
 
-func (a app) findRunNote(place string) runNote {
+func (a app) findRunNote(label string) runNote {
 	dir := a.StateDir()
 	if dir == "" {
 		return ""
 	}
-	name := fmt.Sprintf("%.16x", sha256.Sum256([]byte(place)))
+	name := fmt.Sprintf("%.16x", sha256.Sum256([]byte(label)))
 	return runNote(filepath.Join(dir, "backups", name))
 }
 
@@ -36,6 +36,8 @@ func (n runNote) write() {
 		_ = os.WriteFile(string(n), nil, 0o600)
 	}
 }
+
+func (n runNote) remove() { _ = os.Remove(string(n)) } // there may be none
 
 // reportEmptyPlace tells the nodes that a run has found nothing. It warns if this user or a node
 // knows of an earlier run. The run goes on, since a new backup is better than none.

@@ -119,7 +119,7 @@ func (a app) runBackup(c *cobra.Command, f *runFlags, target string) error {
 	if err != nil {
 		return err
 	}
-	note, isNew := a.findRunNote(f.target.locate(target)), backup.IsEmpty(ctx, to)
+	note, isNew := a.findRunNote(reporter.label), backup.IsEmpty(ctx, to)
 	if isNew {
 		a.reportEmptyPlace(a.WithUnlockedKeys(ctx, c), reporter, note, target)
 	}

@@ -76,6 +76,7 @@ func (a app) retireBackup(c *cobra.Command, f *runFlags, target string) error {
 	}
 	name := cmp.Or(target, f.label)
 	outcome := "the nodes no longer wait for " + name
+	a.findRunNote(reporter.label).remove()
 	wasJob := reporter.retireJob(c.Context())
 	err = reporter.report(c.Context(), nil)
 	wasKnown := wasJob || reporter.last.WasKnown

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -143,7 +144,9 @@ func (x *audit) adopt(folder *founding.Folder) (bool, error) {
 	if len(names) > 0 {
 		return false, nil
 	}
-	_ = os.RemoveAll(x.followerDir) // it is missing, or has only what other programs leave
+	if err := os.Remove(x.followerDir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return false, nil // it has what other programs leave, and the follower fetches its own copy
+	}
 	if err := os.Rename(x.dir(), x.followerDir); err != nil {
 		return false, err
 	}

@@ -265,7 +265,7 @@ func TestNoFindingHasThePassword(t *testing.T) {
 func withBoundName(resolved string) func(*Machine, *config.Node) {
 	return func(m *Machine, c *config.Node) {
 		c.Network.NodeToNode.Bind = "a:1"
-		m.Resolve = func(context.Context, string, string) ([]netip.Addr, error) {
+		m.Resolve = func(context.Context, string) ([]netip.Addr, error) {
 			return []netip.Addr{netip.MustParseAddr(resolved)}, nil
 		}
 	}
