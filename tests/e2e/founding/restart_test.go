@@ -216,6 +216,8 @@ func TestAFounderGetsNoVoteByHandInALaterAttempt(t *testing.T) {
 	bob.Run(joinLine(bob)).Exits(0).PrintsAnywhere("has begun again")
 	bob.Run("concordat gov new transition_service_to_open --vote --url https://" + alice.Address).
 		Fails().PrintsStderr("a vote by hand could open a second service")
+	fixture.Check(t, os.Remove(bob.Path("service_cert.pem")))
+	fixture.Check(t, os.Rename(bob.Path("node"), bob.Path("node.old")))
 	bob.Run("concordat join https://" + carol.Address + " --fingerprint " + fingerprint).Exits(0)
 	fixture.SlicesEqual(t, fixture.File(t, bob.Path("ca_cert.pem")),
 		fixture.File(t, carol.Path("ca_cert.pem")))
