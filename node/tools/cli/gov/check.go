@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 
 	"concordat/node/client"
 	"concordat/node/tools/review"
@@ -33,9 +32,8 @@ func (a app) checkVoted(ctx context.Context, f *memberFlags, service *client.Cli
 		return nil
 	}
 	text, err := service.Actions(ctx, id)
-	if client.NotThere(err) { // a backup may lack a new proposal, until such a read
-		_, _ = service.Do(ctx, http.MethodGet, "/node/commit",
-			http.Header{"X-Concordat-Read": {"linearizable"}}, nil)
+	if client.NotThere(err) {
+		review.AwaitNewProposals(ctx, service)
 		text, err = service.Actions(ctx, id)
 	}
 	if err != nil {

@@ -68,8 +68,23 @@ func TestYesVotePromptsIfTheViewIsIncomplete(t *testing.T) {
 	}
 	asked, signed := vote("", append([]string{"--no"}, n.flags...)...)
 	fixture.Equal(t, !asked && signed, true, "a no")
-	n.flags[:6].gov(t, "vote", n.id, "--prepare", request).Exits(cmdutil.ExitOK).PrintsNoStderr()
+	n.flags[:6].gov(t, "vote", n.id, "--prepare", request).Exits(cmdutil.ExitOK).
+		PrintsStderr("WARNING PreviewDiffers") // and asks nothing, without a terminal
 
 	n.answers[n.path("/actions")] = harmless
 	check("y", false, false)
+}
+
+func TestAYesShowsTheSeriousWarnings(t *testing.T) {
+	n := newSignedNode(t)
+	n.propose(harmless)
+	n.preview(object{"warnings": []object{
+		{"code": "DecryptsAlone", "text": "one key"}, {"code": "LeaverCanRead", "text": "as ever"},
+	}})
+	prepare := []string{"vote", n.id, "--prepare", filepath.Join(t.TempDir(), "vote.request")}
+	const want = "WARNING DecryptsAlone: one key"
+	fixture.Equal(t, n.flags[:6].gov(t, prepare...).Errs, want+"\n")
+	got := atTerminal(t, "", slices.Concat([]string{"gov"}, prepare, n.flags[:6])...)
+	fixture.Equal(t, strings.TrimSpace(got.Exits(cmdutil.ExitOK).Errs), want)
+	n.flags[:6].gov(t, append(prepare, "--no")...).PrintsNoStderr()
 }

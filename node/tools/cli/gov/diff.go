@@ -95,10 +95,10 @@ func (a app) printDiff(ctx context.Context, service *client.Client, dossier *cli
 		return err
 	}
 	if previewErr != nil {
-		p.Truncated, p.Warnings = true, slices.Insert(p.Warnings, 0, noPreviewWarning(previewErr))
+		p.Truncated, p.Warnings = true, slices.Insert(p.Warnings, 0, review.NoPreviewWarning(previewErr))
 	}
 	p.ProposalID, p.ProposerID = id, dossier.Proposer
-	p.Warnings = addUnverifiedWarning(p.Warnings, dossier)
+	p.Warnings = review.AddUnverifiedWarning(p.Warnings, dossier)
 	review.SortWarnings(p.Warnings)
 	brief := briefing.New(service)
 	steps := brief.Steps(ctx, dossier.Text)
@@ -155,7 +155,7 @@ func (a app) printEffects(p *effectsView) error {
 
 func (p *effectsView) writeText(w io.Writer) {
 	doubts, others := splitDoubts(p.Warnings)
-	if writeWarnings(w, doubts); len(doubts) > 0 {
+	if review.WriteWarnings(w, doubts); len(doubts) > 0 {
 		fmt.Fprintln(w)
 	}
 	p.writeUpgrade(w, "", "\n")
@@ -207,12 +207,6 @@ func (p *effectsView) writeOutcome(w io.Writer) {
 // withMargin returns a script's message, in which a proposer may have put line breaks, so that its
 // further lines cannot pass for those of the command.
 func withMargin(message string) string { return strings.Join(diff.RenderText(message), "\n    | ") }
-
-func writeWarnings(w io.Writer, list []client.Warning) {
-	for _, warning := range list {
-		fmt.Fprintf(w, "WARNING %s: %s\n", escape.Line(warning.Code), escape.Line(warning.Text))
-	}
-}
 
 func (p *effectsView) writeResolution(w io.Writer) {
 	if p.Resolution == nil {

@@ -27,10 +27,10 @@ func (a app) extractFiles(dossier *client.Dossier, dir string) error {
 	if err != nil {
 		return err
 	}
-	warnings := addUnverifiedWarning(review.ParseCode(dossier.Text).Warnings(), dossier)
+	warnings := review.AddUnverifiedWarning(review.ParseCode(dossier.Text).Warnings(), dossier)
 	x := extractReport{warnings, dossier.Unverified == "", files}
 	return a.PrintWrapped(x, func(w io.Writer) {
-		writeWarnings(w, x.Warnings)
+		review.WriteWarnings(w, x.Warnings)
 		for _, f := range files {
 			fmt.Fprint(w, escape.Line(filepath.Join(dir, f.Path)))
 			if f.Module != nil {
@@ -58,7 +58,7 @@ func (a app) compareWithBuild(dossier *client.Dossier, build string) error {
 		return err
 	}
 	c := comparisonReport{
-		addUnverifiedWarning([]client.Warning{}, dossier), dossier.Unverified == "", comparison,
+		review.AddUnverifiedWarning([]client.Warning{}, dossier), dossier.Unverified == "", comparison,
 	}
 	if len(c.OtherActions) > 0 && len(c.Compared) > 0 {
 		names := slices.Compact(slices.Sorted(slices.Values(c.OtherActions)))
@@ -79,7 +79,7 @@ func (a app) compareWithBuild(dossier *client.Dossier, build string) error {
 }
 
 func (c *comparisonReport) writeText(w io.Writer, build string) {
-	writeWarnings(w, c.Warnings)
+	review.WriteWarnings(w, c.Warnings)
 	if c.Equal {
 		fmt.Fprintf(w, "Identical to your build in %s: the %s.\n", escape.Line(build),
 			strings.Join(c.Compared, " and the "))

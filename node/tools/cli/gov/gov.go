@@ -18,6 +18,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/tools/briefing"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/review"
 )
 
 // memberFlags name the signing member, and the time to wait for commit.
@@ -160,6 +161,8 @@ type proposeFlags struct {
 	memberFlags
 	note         cmdutil.NoteFlags
 	vote, dryRun bool
+	// hasSeenWarnings is set by a command that has tried the proposal, and printed them.
+	hasSeenWarnings bool
 }
 
 // addProposeFlags declares the flags of commands that submit proposals.
@@ -232,7 +235,11 @@ func (a app) submitProposal(ctx context.Context, f *proposeFlags, name string, t
 		if !f.vote {
 			yes = ""
 		}
-		p, err := cmdutil.Propose(ctx, service, m, text, yes)
+		p, err := cmdutil.Propose(ctx, service, m, text, yes, func(id string) {
+			if !f.hasSeenWarnings {
+				review.WriteSerious(ctx, a.Err, service, id)
+			}
+		})
 		return p, explainProposalError(err, name, text)
 	})
 }
@@ -249,9 +256,9 @@ func (a app) voteCmd() *cobra.Command {
 		Use:   "vote PROPOSAL_ID",
 		Short: "Vote on an open proposal",
 		Long: "Votes for the proposal, or against it with --no. --ballot submits a script of your own, which exports vote(proposal, proposerId).\n" +
-			"Look first: `concordat gov diff PROPOSAL_ID` shows what the proposal would do. If that cannot show all of it, or cannot\n" +
-			"verify it, a vote at a terminal asks before it signs anything but a no. So does a vote with a short id, since\n" +
-			"another proposal may have had the same first digits.",
+			"Look first: `concordat gov diff PROPOSAL_ID` shows what the proposal would do. A vote repeats its serious warnings on\n" +
+			"standard error. If `gov diff` cannot show all of it, or cannot verify it, a vote at a terminal asks before it signs\n" +
+			"anything but a no. So does a vote with a short id, since another proposal may have had the same first digits.",
 		Example: "  concordat gov vote 2f1a… --member-cert bob_cert.pem --member-key bob_privk.pem\n" +
 			"  concordat gov vote 2f1a… --prepare vote.request --member-cert bob_cert.pem > to_sign.json",
 		Args:              f.unlessFinished(cmdutil.ExactArgs(1, "the proposal's id")),

@@ -289,7 +289,8 @@ func (e *eventCommand) tryProposal(ctx context.Context, text []byte) error {
 		}
 	}
 	review.RankWarnings(ctx, service, text, p.Warnings)
-	writeWarnings(e.Err, p.Warnings)
+	review.WriteWarnings(e.Err, p.Warnings)
+	e.flags.hasSeenWarnings = true
 	return nil
 }
 

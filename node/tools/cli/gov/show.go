@@ -184,7 +184,7 @@ func (p *listedProposal) writeText(w io.Writer, names *client.Dossier) {
 
 // printProposalText prints the text of a proposal: byte for byte, unless it would steer a terminal.
 func (a app) printProposalText(dossier *client.Dossier) error {
-	writeWarnings(a.Err, addUnverifiedWarning(nil, dossier))
+	review.WriteWarnings(a.Err, review.AddUnverifiedWarning(nil, dossier))
 	text := string(dossier.Text)
 	if a.OnTerminal() {
 		text = strings.Join(diff.RenderText(text), "\n")
@@ -237,14 +237,14 @@ func (a app) printDossier(ctx context.Context, service *client.Client, id string
 	d.upgradeView = newUpgradeView(ctx, brief, dossier, reviewed.Constitution)
 	if dossier.Untried != nil {
 		d.Untried, d.Warnings = dossier.Untried.Error(), append(d.Warnings,
-			noPreviewWarning(dossier.Untried))
+			review.NoPreviewWarning(dossier.Untried))
 	}
 	d.addArguments(full)
 	if dossier.Preview != nil {
 		d.addPreview(dossier.Preview)
 	}
 	d.Incomplete = len(d.Warnings) > 0 && d.Warnings[0].Code == diff.IncompleteCode
-	d.Warnings = addUnverifiedWarning(d.Warnings, dossier)
+	d.Warnings = review.AddUnverifiedWarning(d.Warnings, dossier)
 	review.SortWarnings(d.Warnings)
 	if dossier.State == "Open" {
 		a.showOverviewIfOpening(ctx, service, dossier.Text)
@@ -296,7 +296,7 @@ func (d *dossierView) formatMember(member string) string {
 
 func (d *dossierView) writeText(w io.Writer) {
 	doubts, others := splitDoubts(d.Warnings)
-	writeWarnings(w, doubts)
+	review.WriteWarnings(w, doubts)
 	(&proposalView{Proposal: d.Proposal, tally: d.Tally}).writeText(w)
 	fmt.Fprintf(w, "Proposed by %s\n", d.formatMember(d.Proposer))
 	if d.CreatedAt != nil {

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 
-	"concordat/ledger/base/diff"
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/tools/briefing"
@@ -49,8 +48,7 @@ func (v *upgradeView) writeUpgrade(w io.Writer, before, after string) {
 // be trusted. Only they come before what a proposal does.
 func splitDoubts(list []client.Warning) (doubts, others []client.Warning) {
 	for i, w := range list {
-		if w.Code != diff.IncompleteCode && w.Code != review.Unverified &&
-			w.Code != review.PreviewDiffers {
+		if !review.IsDoubt(w) {
 			return list[:i], list[i:]
 		}
 	}
@@ -71,7 +69,7 @@ func (v *upgradeView) writeRanked(w io.Writer, list []client.Warning, before, af
 		if rank := review.RankOf(warning); i == 0 || rank != review.RankOf(list[i-1]) {
 			fmt.Fprintf(w, "%s%s\n", before, rankHeadings[rank])
 		}
-		writeWarnings(w, list[i:i+1])
+		review.WriteWarnings(w, list[i:i+1])
 		before = "\n"
 	}
 	if v.Constitution != nil && v.Constitution.Deviation != nil {

@@ -19,6 +19,7 @@ import (
 	"concordat/node/cluster/join"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/commitwait"
+	"concordat/node/tools/review"
 )
 
 // proposerFlags are those of a command that proposes and votes.
@@ -237,7 +238,8 @@ func (f *proposerFlags) proposeAndVote(ctx context.Context, a *cmdutil.App, serv
 	if err != nil {
 		return nil, err
 	}
-	p, err := cmdutil.Propose(ctx, service, m, text, yes)
+	p, err := cmdutil.Propose(ctx, service, m, text, yes,
+		func(id string) { review.WriteSerious(ctx, a.Err, service, id) })
 	if err != nil {
 		return nil, err
 	}
