@@ -84,7 +84,10 @@ func testUsualValues(r *release) {
 	fixture.Contains(r.t, r.do("helm template"+args+"--set monitor.enabled=true,monitor.labels.release=prom "+
 		"--set monitor.tlsConfig.keySecret.name=reader --show-only templates/monitor.yaml"),
 		"kind: PodMonitor", "release: prom", "serverName: alice.example.com", "key: ca_cert.pem",
-		"name: reader", "path: /node/metrics")
+		"name: reader", "path: /node/metrics", "name: ledger-follower", "port: metrics")
+	fixture.Contains(r.t, r.do("helm template"+args+"--set monitor.enabled=true "+
+		"--show-only templates/follower.yaml"),
+		`CONCORDAT_METRICS, value: ":8501"`, "name: metrics, containerPort: 8501", "concordat/keys")
 }
 
 // testRefusals gives the chart values that would make a release which cannot work.

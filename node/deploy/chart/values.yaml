@@ -1,7 +1,8 @@
 # A release is one organisation's part of a service: its node, its follower and its scheduled backup.
 # docs/KUBERNETES.md has the steps, and docs/spec/chart.md the rules.
 
-# `concordat kubernetes export` writes these three into kubernetes/values.yaml.
+# `concordat kubernetes export` writes these three into kubernetes/values.yaml, and one of the
+# podAnnotations.
 organisation: {}
 # Virtual protects nothing from the operators of the cluster. values-snp.yaml and values-sgx.yaml
 # have what confidential machines need; neither has run on such a machine.
@@ -76,7 +77,8 @@ backup:
   nodeSelector: {}
   tolerations: []
 
-# A PodMonitor for the Prometheus operator. A closed service needs cert and keySecret in tlsConfig.
+# PodMonitors of the node and the follower, for the Prometheus operator. The node of a closed service
+# needs cert and keySecret in tlsConfig. Every pod of the cluster can read the follower's series.
 monitor: {enabled: false, interval: 30s, labels: {}, tlsConfig: {}}
 
 # Labels of all objects, and the settings of all pods.

@@ -59,7 +59,7 @@ func groupIndexOf(f *pflag.Flag) int {
 
 // placeholders has the names of the flags that take a text, by the word that stands for the text.
 var placeholders = map[string]string{
-	"ADDRESS": `address bind dns gateway listen ntp old-address peer-address publish`,
+	"ADDRESS": `address bind dns gateway listen metrics ntp old-address peer-address publish`,
 	"COMMIT":  `at-least`,
 	"DIR": `archive cache dir export extract follower inputs into keyring ledger models new-keys
 		secret-dir snapshots staging workspace`,

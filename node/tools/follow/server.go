@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"time"
 
+	"golang.org/x/net/netutil"
+
 	"concordat/node/tools/webui"
 )
 
@@ -34,18 +36,35 @@ func ValidateListenAddress(address string) error {
 // Serve serves routes to programs of this machine until the context ends. Pages in a browser are
 // refused.
 func Serve(ctx context.Context, l net.Listener, routes http.Handler) error {
+	return serve(ctx, l, webui.Guard(refusePages(routes)))
+}
+
+// maxScrapers bounds the connections of ServeMetrics, so that they cannot take the descriptors
+// which the follower needs.
+const maxScrapers = 16
+
+// ServeMetrics serves a watcher's series to any machine until the context ends.
+func ServeMetrics(ctx context.Context, l net.Listener, w *Watcher) error {
+	return serve(ctx, netutil.LimitListener(l, maxScrapers), refusePages(w.metricsRoute()))
+}
+
+// refusePages goes beyond webui.Guard, which lets other pages read, and relies on browsers to hide
+// the response.
+func refusePages(routes http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if site := r.Header.Get("Sec-Fetch-Site"); r.Header.Get("Origin") != "" ||
+			site != "" && site != "none" {
+			http.Error(w, "a page may not ask for this", http.StatusForbidden)
+			return
+		}
+		routes.ServeHTTP(w, r)
+	})
+}
+
+func serve(ctx context.Context, l net.Listener, handler http.Handler) error {
 	s := &http.Server{
 		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 64 << 10,
-		BaseContext: func(net.Listener) context.Context { return ctx },
-		Handler: webui.Guard(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			// the guard lets other pages read, and relies on browsers to hide the answer
-			if site := r.Header.Get("Sec-Fetch-Site"); r.Header.Get("Origin") != "" ||
-				site != "" && site != "none" {
-				http.Error(w, "a page may not ask for this", http.StatusForbidden)
-				return
-			}
-			routes.ServeHTTP(w, r)
-		})),
+		BaseContext: func(net.Listener) context.Context { return ctx }, Handler: handler,
 	}
 	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
 	if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {

@@ -127,6 +127,13 @@ func (w *Watcher) Handle(mux *http.ServeMux) *http.ServeMux {
 	return mux
 }
 
+// metricsRoute returns the only route that other machines may get, GET /metrics.
+func (w *Watcher) metricsRoute() http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("GET /metrics", w.Handle(http.NewServeMux()))
+	return mux
+}
+
 // metricSeries returns the status for Prometheus.
 func (s *Status) metricSeries() []metrics.Series {
 	gauge := func(name, help string, value uint64) metrics.Series {

@@ -28,11 +28,22 @@ func TestNamesThatKubernetesWouldRefuse(t *testing.T) {
 
 func TestValuesHavePublishedAndBoundPorts(t *testing.T) {
 	at := fixture.Must(founding.NewAddresses("a.example:443", "[2001:db8::1]:9000", "0.0.0.0:8000"))(t)
-	text := Release{"ledger", "123", "cluster.local"}.RenderValues("no", platform.SGX, at)
+	text := Release{"ledger", "123", "cluster.local"}.RenderValues("no", "1e3", platform.SGX, at)
 	values := fixture.Must(json.Marshal(fixture.Must(config.ReadDocument(text))(t)))(t)
 	fixture.Equal(t, string(values), `{"organisation":{"host":"a.example","name":"no",`+
 		`"namespace":"123","peerHost":"2001:db8::1","peerPort":9000,"port":443,"release":"ledger",`+
-		`"secret":"ledger"},"platform":"SGX","ports":{"node":9000,"rpc":8000}}`)
+		`"secret":"ledger"},"platform":"SGX","podAnnotations":{"concordat/keys":"1e3"},`+
+		`"ports":{"node":9000,"rpc":8000}}`)
+}
+
+func TestEachKeyOfAPodChangesTheDigest(t *testing.T) {
+	digests := map[string]bool{}
+	for _, keys := range []string{"mof", "Mof", "mOf", "moF"} {
+		var card founding.Card
+		card.MemberCert, card.OperatorCert = keys[:1], keys[1:2]
+		digests[DigestKeys(&card, founding.Files{"key": []byte(keys[2:])})] = true
+	}
+	fixture.Equal(t, len(digests), 4)
 }
 
 func TestAPartStaysInItsVolumeAndItsBound(t *testing.T) {

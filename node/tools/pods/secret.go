@@ -7,6 +7,7 @@ package pods
 import (
 	"archive/zip"
 	"bytes"
+	"crypto/sha256"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -86,8 +87,19 @@ data:
 	return text, errors.Join(errNode, errFollower)
 }
 
-// RenderValues returns the chart's values for an organisation's node.
-func (r Release) RenderValues(organisation string, on platform.Kind, at founding.Addresses) []byte {
+// DigestKeys returns a text that changes when an organisation replaces a key of its pods.
+func DigestKeys(card *founding.Card, followerKeys founding.Files) string {
+	text := []byte(card.MemberCert + card.OperatorCert)
+	for _, name := range slices.Sorted(maps.Keys(followerKeys)) {
+		text = append(text, followerKeys[name]...)
+	}
+	return fmt.Sprintf("%.16x", sha256.Sum256(text))
+}
+
+// RenderValues returns the chart's values for an organisation's node. A pod reads the Secret only
+// at its start, so the digest of its keys is an annotation, whose change replaces the pod.
+func (r Release) RenderValues(organisation, keysDigest string, on platform.Kind,
+	at founding.Addresses) []byte {
 	split := func(address string) (host, port string) {
 		host, port, _ = net.SplitHostPort(address) // the configuration is valid
 		return host, port
@@ -111,7 +123,10 @@ platform: %s
 ports:
   rpc: %s
   node: %s
-`, organisation, r.Name, r.Namespace, host, port, peerHost, peerPort, on, rpcBound, peerBound)
+podAnnotations:
+  concordat/keys: %q
+`, organisation, r.Name, r.Namespace, host, port, peerHost, peerPort, on, rpcBound, peerBound,
+		keysDigest)
 }
 
 func pack(files founding.Files) ([]byte, error) {

@@ -293,6 +293,7 @@ func (p *page) writeVariables() {
 		{"CONCORDAT_URL", "default of `--url`"},
 		{"CONCORDAT_PROFILE", "default of `--profile`"},
 		{"CONCORDAT_READER_KEY", "the private key that commands present to a closed service: the default of `--reader-key`"},
+		{"CONCORDAT_METRICS", "default of a follower's `--metrics`"},
 		{"CONCORDAT_MEMORY", "your follower's folder: the default of `--memory`, `follow status` and `gov report-keyring`"},
 		{"CONCORDAT_SECTION__KEY", "for a node, overrides a key of the [configuration](#configuration)"},
 		{"XDG_CONFIG_HOME HOME USERPROFILE", "profiles are in `concordat/profiles` below the first, or below `.config` in the home folder"},

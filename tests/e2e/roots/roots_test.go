@@ -218,18 +218,20 @@ func TestAlertsAndRootsOnTheLedger(t *testing.T) {
 	alice, bob := c.orgs[0], c.orgs[1]
 	at := c.endpointAt(c.first)
 	alice.run(5, "no follower has run", "follow", "status", "copy")
-	alice.startFollower(at, "--listen", "127.0.0.1:0", "--alert-after", "2s")
+	alice.startFollower(at, "--listen", "127.0.0.1:0", "--metrics", "127.0.0.1:0",
+		"--alert-after", "2s")
 	alice.waitRemembered(c.first)
 	alice.waitStatus(0, "no alerts")
 
 	id := proposalID.FindString(bob.runAsMember(at, 0, "Open", "gov", "new", "set_root_recording",
 		"--every", "10", "--vote"))
 	alice.waitStatus(3, "ALERT vote", "waits for your vote: Record members' roots")
-	answer := fixture.Must(http.Get(alice.listenURL() + "/metrics"))(t)
-	defer answer.Body.Close()
-	text := string(fixture.Must(io.ReadAll(answer.Body))(t))
-	for _, want := range []string{`alerts{kind="vote"} 1`, `alerts{kind="fork"} 0`} {
-		fixture.Equal(t, strings.Contains(text, "concordat_follower_"+want), true, want, text)
+	forOthers := regexp.MustCompile(`series" address=(\S+)`).FindStringSubmatch(alice.log())
+	for _, url := range []string{alice.listenURL(), "http://" + forOthers[1]} {
+		answer := fixture.Must(http.Get(url + "/metrics"))(t)
+		defer answer.Body.Close()
+		fixture.Contains(t, string(fixture.Must(io.ReadAll(answer.Body))(t)),
+			`concordat_follower_alerts{kind="vote"} 1`, `concordat_follower_alerts{kind="fork"} 0`)
 	}
 	alice.runAsMember(at, 0, "Accepted", "gov", "vote", id)
 	alice.waitStatus(0, "no alerts", "is recorded on the ledger")

@@ -35,6 +35,11 @@ spec:
         - name: follower
           {{- include "tool" (list . $follower.resources) | nindent 10 }}
           args: {{ prepend $follower.flags "follow" | toJson }}
+          {{- if dig "monitor" "enabled" false .Values.AsMap }}
+          # The image of an earlier release ignores a variable, and would refuse the flag.
+          env: [{name: CONCORDAT_METRICS, value: ":8501"}]
+          ports: [{name: metrics, containerPort: 8501}]
+          {{- end }}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: tmp, mountPath: /tmp}

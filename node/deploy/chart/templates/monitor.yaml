@@ -22,4 +22,20 @@ spec:
       path: /node/metrics
       interval: {{ $monitor.interval | default "30s" | quote }}
       tlsConfig: {{- include "overridden" (list $tls $monitor.tlsConfig) | nindent 8 }}
+{{- if and .Values.organisation (dig "follower" "enabled" false .Values.AsMap) }}
+---
+# Only a follower can report a fork or a rollback.
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: {{ include "name" . }}-follower
+  {{- toYaml $metadata | nindent 2 }}
+spec:
+  selector:
+    matchLabels: {{- include "selector" (list . "concordat-follower") | nindent 6 }}
+  podMetricsEndpoints:
+    - port: metrics
+      path: /metrics
+      interval: {{ $monitor.interval | default "30s" | quote }}
+{{- end }}
 {{- end }}

@@ -52,6 +52,7 @@ type followFlags struct {
 	filter            follow.Filter
 	after, feed       string
 	listen, tokenFile string
+	metrics           string
 	hooks             []string
 	hookSecret        string
 	hookMaxBytes      uint32
@@ -81,7 +82,7 @@ func Command(base *cmdutil.App) *cobra.Command {
 			"webhooks (--webhook), and to programs of this machine as Server-Sent Events (--listen, GET /feed).\n\n" +
 			"The newest root goes to DIR/memory, signed by the member. That member's commands then give no vote and no share to\n" +
 			"a recovered service that lacks it. With --roots, followers compare their roots and prove forks. Alerts go to the log,\n" +
-			"to `concordat follow status`, and to GET /metrics at --listen.\n\n" +
+			"to `concordat follow status`, and to GET /metrics at --listen or --metrics.\n\n" +
 			"If members voted set_recovery_approval, a follower with its own key or its member's approves a recovery by itself,\n" +
 			"if that loses nothing which the follower knows of and runs listed code. More than half of the members' followers open it.\n\n" +
 			"With --once, exit code 4 means that a source has something else than the service signed or the follower verified,\n" +
@@ -113,6 +114,8 @@ func Command(base *cmdutil.App) *cobra.Command {
 		},
 	}
 	f.addFlags(c)
+	c.Flags().StringVar(&f.metrics, "metrics", a.Env("CONCORDAT_METRICS"),
+		"serve only GET /metrics at this address, to every machine that reaches it, as in :8501; the default is CONCORDAT_METRICS")
 	cmdutil.UseProfile(c)
 	f.watch.addFlags(c)
 	c.AddCommand(a.statusCmd(), a.acknowledgeCmd())
@@ -341,6 +344,24 @@ func (f *followFlags) openListener() (l net.Listener, token []byte, err error) {
 	return l, token, nil
 }
 
+// addMetricsServer opens the address of --metrics until the context ends. A single run has nothing
+// to scrape, and may get the address from the environment of the follower that has it.
+func (f *followFlags) addMetricsServer(ctx context.Context, tasks []followerTask,
+	watcher *follow.Watcher, log *slog.Logger) ([]followerTask, error) {
+	if f.metrics == "" || f.once {
+		return tasks, nil
+	}
+	l, err := net.Listen("tcp", f.metrics)
+	if err != nil {
+		return nil, fmt.Errorf("--metrics: %w", err)
+	}
+	context.AfterFunc(ctx, func() { _ = l.Close() }) // the server may never start
+	return append(tasks, func(ctx context.Context, _ *follow.Follower) error {
+		log.Info("serving the series", "address", l.Addr().String())
+		return follow.ServeMetrics(ctx, l, watcher)
+	}), nil
+}
+
 func (a app) runFollow(ctx context.Context, f *followFlags, files credential.Reader,
 	args []string) error {
 	if err := f.validate(); err != nil {
@@ -384,6 +405,9 @@ func (a app) runFollow(ctx context.Context, f *followFlags, files credential.Rea
 	defer scripts.Close()
 	scripts.VerifySNP(cluster.ScriptVerifier(cluster.Verifiers(evidence.FormatSNP, time.Now)))
 	o.Replay, o.Log = scripts, a.newLogger(watchOpts.Log)
+	if tasks, err = f.addMetricsServer(ctx, tasks, watcher, o.Log); err != nil {
+		return err
+	}
 	follower, err := follow.Open(ctx, o)
 	if err == nil {
 		err = errors.Join(runFollower(ctx, follower, f.once, tasks), follower.Close())

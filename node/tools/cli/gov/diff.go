@@ -95,7 +95,8 @@ func (a app) printDiff(ctx context.Context, service *client.Client, dossier *cli
 		return err
 	}
 	if previewErr != nil {
-		p.Truncated, p.Warnings = true, slices.Insert(p.Warnings, 0, review.NoPreviewWarning(previewErr))
+		p.Truncated = true
+		p.Warnings = slices.Insert(p.Warnings, 0, review.NoPreviewWarning(previewErr))
 	}
 	p.ProposalID, p.ProposerID = id, dossier.Proposer
 	p.Warnings = review.AddUnverifiedWarning(p.Warnings, dossier)

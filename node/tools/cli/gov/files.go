@@ -58,7 +58,8 @@ func (a app) compareWithBuild(dossier *client.Dossier, build string) error {
 		return err
 	}
 	c := comparisonReport{
-		review.AddUnverifiedWarning([]client.Warning{}, dossier), dossier.Unverified == "", comparison,
+		review.AddUnverifiedWarning([]client.Warning{}, dossier),
+		dossier.Unverified == "", comparison,
 	}
 	if len(c.OtherActions) > 0 && len(c.Compared) > 0 {
 		names := slices.Compact(slices.Sorted(slices.Values(c.OtherActions)))

@@ -11,6 +11,7 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"os"
 	"slices"
 	"time"
 
@@ -46,6 +47,9 @@ const (
 	valuesFile  = founding.ExportDir + "/values.yaml"
 	releaseFile = founding.ExportDir + "/release.json"
 )
+
+// siteFile is the manual's name for the values that an organisation writes itself.
+const siteFile = "site.yaml"
 
 type exportFlags struct {
 	release           pods.Release
@@ -117,12 +121,17 @@ func (a app) runExport(f *exportFlags) error {
 	if err := folder.Export(at); err != nil {
 		return err
 	}
-	secret, err := a.renderSecret(f, folder, release)
+	keys, err := folder.FollowerKeys()
+	if err != nil {
+		return err
+	}
+	secret, err := a.renderSecret(f, folder, release, keys)
 	if err != nil {
 		return err
 	}
 	remembered, _ := json.MarshalIndent(release, "", "  ") // texts always encode
-	values := release.RenderValues(folder.Card.Name, platform.Kind(c.Attestation.Platform), at)
+	values := release.RenderValues(folder.Card.Name, pods.DigestKeys(folder.Card, keys),
+		platform.Kind(c.Attestation.Platform), at)
 	for name, content := range map[string][]byte{
 		secretFile: secret, valuesFile: values, releaseFile: remembered,
 	} {
@@ -181,18 +190,18 @@ func (a app) placeInPod(f *exportFlags, folder *founding.Folder,
 	return at, nil
 }
 
-func (a app) renderSecret(f *exportFlags, folder *founding.Folder, r pods.Release) ([]byte, error) {
+func (a app) renderSecret(f *exportFlags, folder *founding.Folder, r pods.Release,
+	keys founding.Files) ([]byte, error) {
 	urls := cmdutil.KnownURLs(folder.Profile)
 	node, errNode := folder.NodePart(urls)
-	public, errPublic := folder.PublicPart(urls, founding.FollowerDir)
-	follower, errKeys := folder.FollowerKeys()
-	if err := cmp.Or(errNode, errPublic, errKeys); err != nil {
+	follower, errPublic := folder.PublicPart(urls, founding.FollowerDir)
+	if err := cmp.Or(errNode, errPublic); err != nil {
 		return nil, err
 	}
-	if len(follower) == 0 {
+	if len(keys) == 0 {
 		a.Warn("your follower has no key of its own here, so its pod approves no recovery: run `concordat gov follower-key`, and export again")
 	}
-	maps.Copy(follower, public)
+	maps.Copy(follower, keys)
 	if f.recover {
 		public, err := folder.PublicPart(urls, founding.AuditDir)
 		if err != nil {
@@ -220,7 +229,13 @@ func (f *exportFlags) writeNext(w io.Writer, folder *founding.Folder, r pods.Rel
 			"  concordat recover approve BACKUP\n", r.Namespace, r.Name)
 		return
 	}
-	fmt.Fprintf(w, "  helm upgrade --install %s CHART -n %s -f %s\n", r.Name, r.Namespace, valuesFile)
+	line := fmt.Sprintf("helm upgrade --install %s CHART -n %s --reset-then-reuse-values -f %s",
+		r.Name, r.Namespace, valuesFile)
+	if _, err := os.Stat(siteFile); err == nil {
+		fmt.Fprintf(w, "  %s -f %s\n", line, siteFile)
+	} else {
+		fmt.Fprintf(w, "  %s  # the first time, add -f FILE with your own values\n", line)
+	}
 	if !folder.IsComplete() {
 		fmt.Fprint(w, "  concordat join accepted.json --wait  # votes for the opening\n"+
 			"after the opening, repeat this command and the first line, so that a pod finds the service after the loss of its volume\n")
