@@ -171,5 +171,6 @@ func (a app) runService(c *cobra.Command, f *serviceFlags, cardFiles []string) e
 		writeNextCommands(w, &inv.Code, at)
 		fmt.Fprintf(w, "then send %s to the others, and tell them its fingerprint in another way. Each runs:\n"+
 			"  concordat join %[1]s --address HOST:PORT\n", founding.InvitationFile)
+		writeLacks(w, &inv.Charter)
 	})
 }
