@@ -132,11 +132,22 @@ func (b *Boot) Answer() Answer {
 	self := b.base.Load()
 	base := self.Answer
 	base.Time, base.Stuck = b.cfg.Now().Unix(), b.cfg.Node.IsStuck()
-	if self.MustRecover {
-		// It shows no ledger and no service, so that no seat counts on it or joins it.
-		base.Position, base.Floor, base.Sealed = Position{}, Position{}, false
-		return base
+	return self.hideRecovery(base, b.addService(base))
+}
+
+// hideRecovery chooses between a node's answers without and with its service. One that must recover
+// shows no ledger and no service, so that no seat counts on it or joins it. That ends at the
+// opening, or else another node with that instruction would begin a second recovery.
+func (s *Self) hideRecovery(base, full Answer) Answer {
+	if !s.MustRecover || full.isServing() && full.Recoveries > s.Ledger.Recoveries {
+		return full
 	}
+	base.Position, base.Floor, base.Sealed = Position{}, Position{}, false
+	return base
+}
+
+// addService completes an answer by the node's state, if it has one.
+func (b *Boot) addService(base Answer) Answer {
 	tx := b.cfg.Node.BeginTx()
 	if tx == nil {
 		// Such a node starts again and again, and would mostly say that it reads or waits.

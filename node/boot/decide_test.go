@@ -324,3 +324,17 @@ func FuzzParseAnswer(f *testing.F) {
 		}
 	})
 }
+
+func TestAnInstructedNodeShowsItsServiceFromTheOpening(t *testing.T) {
+	s := Self{MustRecover: true, Ledger: Position{Recoveries: 1}}
+	for _, c := range []struct {
+		full Answer
+		want Phase
+	}{
+		{Answer{Phase: Open, Recoveries: 1, HasPrimary: true}, Successor}, // it reads the ledger
+		{Answer{Phase: Unsealing, Recoveries: 2, HasPrimary: true}, Successor},
+		{Answer{Phase: Open, Recoveries: 2, HasPrimary: true}, Open},
+	} {
+		fixture.Equal(t, s.hideRecovery(Answer{Phase: Successor}, c.full).Phase, c.want)
+	}
+}

@@ -56,6 +56,7 @@ var kinds = []kind{
 	{"node-state", `node/state/(spill|index|private)/(LOCK|\d+\.sst)`, 0},
 	{"node-config", `node/config\.json`, 0},
 	{"node-instruction", `node/instruction`, 0},
+	{"node-rejoin", `node/rejoin\.json`, 0},
 	{"node-constitution", `node/constitution\.js`, 0},
 	{"node-founder", `node/members/\w+/(data\.json|\w+\.pem)`, 0},
 	{"node-operator-cert", `node/operator_cert\.pem`, 0},
