@@ -218,6 +218,16 @@ func TestALostTransactionIsInvalid(t *testing.T) {
 	})
 }
 
+func TestAHandoverThatHangsLeavesTimeToStop(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		c.write(1)
+		p := c.primary()
+		c.net.isolate(p.id, true)
+		fixture.Check(t, p.Stop(timeoutContext(t, 100*time.Millisecond)))
+	})
+}
+
 func TestStopTransfersLeadership(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := newCluster(t, 5, nil)

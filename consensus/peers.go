@@ -324,13 +324,18 @@ func (r *Replica) Transfer(ctx context.Context, to uint64) error {
 }
 
 // tryTransfer transfers the leadership before a stop, if this node leads others and any of them can
-// be reached. It takes at most about two election timeouts.
+// be reached. It takes at most about two election timeouts, and leaves a fifth of the context's
+// time for the rest of the stop.
 func (r *Replica) tryTransfer(ctx context.Context) {
 	r.withCore((*core.Core).AnnounceStop)
 	if r.cfg.Transport == nil || r.lacksSuccessor() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*r.electionTimeout())
+	limit := 2 * r.electionTimeout()
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)*4/5)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	err := r.Transfer(ctx, 0)
 	if err != nil && !errors.Is(err, ErrNotPrimary) && !errors.Is(err, ErrStopped) &&
