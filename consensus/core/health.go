@@ -52,6 +52,7 @@ type peerHealth struct {
 	// The peer's notices, and its responses to pings. One of release 0.4.0 has neither.
 	notices, pongs health.Silence
 	pongLinkAge    time.Duration // as the last response showed it
+	match          uint64        // the last index that the peer had acknowledged at the last tick
 	// These are from the peer's last notice.
 	maxHeartbeatInterval time.Duration
 	work                 health.Work
@@ -229,9 +230,16 @@ func (c *Core) trackPeers() {
 
 // ageLinks goes by the real time, since the ticks of a starved node make old words look new. A link
 // is stuck only while the peer's notices come: otherwise that node is simply silent. If only its
-// responses to pings end, even the connection for small messages is lost.
+// responses to pings end, even the connection for small messages is lost. But a link that is full
+// loses pings too, so a new acknowledgement of entries counts as a response.
 func (c *Core) ageLinks(now time.Duration) {
-	for _, p := range c.health.peers {
+	for id, p := range c.health.peers {
+		if progress, ok := c.progressOf(id); ok && c.leadTerm != 0 {
+			if progress.Match > p.match && p.pongs.HasBegun() {
+				p.pongs.Break()
+			}
+			p.match = progress.Match
+		}
 		p.notices.Tick(now)
 		if !p.isTalking(c.cfg.StallTimeout) {
 			p.pongLinkAge, p.inboundAge = 0, 0

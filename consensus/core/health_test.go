@@ -326,6 +326,21 @@ func TestAPrimaryGivesWayAlsoWithoutItsUrgentConnectionToOnePeer(t *testing.T) {
 	}
 }
 
+// A flood fills the link, which then loses the few packets of pings several times in a row.
+func TestALinkThatCarriesEntriesIsNotStuckForLostPings(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.pass(1)
+	n.nodes[1].core.ObserveLink(2, 0)
+	n.nodes[1].core.ObserveLink(3, 0)
+	for range 2 * stallTicks {
+		n.writeAndDeliver(1, 1)
+		n.pass(1)
+		n.expectStall(1, 1, 0)
+	}
+	n.pass(2 * stallTicks)
+	fixture.Equal(t, n.leader() != 1, true, "it gives way once nothing passes")
+}
+
 func TestDeadPeersAreNoStuckLink(t *testing.T) {
 	n := nodesAfterFirstWrite(t, 3, nil)
 	n.pass(1)
