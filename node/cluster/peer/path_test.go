@@ -204,6 +204,9 @@ func TestLostPingsLeaveTheBulkConnectionOfAPeerThatIsHeard(t *testing.T) {
 	a.m.mu.Lock()
 	p := a.m.peers[b.raftID()]
 	a.m.mu.Unlock()
+	fixture.Eventually(t, "both connections are made", func() bool {
+		return p.urgent.current.Load() != nil && p.bulk.current.Load() != nil
+	})
 	urgent, bulk := p.urgent.current.Load(), p.bulk.current.Load()
 	isDeaf.Store(true)
 	fixture.Eventually(t, "a ping times out", func() bool { return p.urgent.current.Load() != urgent })
