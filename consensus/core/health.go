@@ -234,7 +234,8 @@ func (c *Core) trackPeers() {
 // loses pings too, so a new acknowledgement of entries counts as a response.
 func (c *Core) ageLinks(now time.Duration) {
 	for id, p := range c.health.peers {
-		if progress, ok := c.progressOf(id); ok && c.leadTerm != 0 {
+		if c.leadTerm != 0 {
+			progress, _ := c.progressOf(id) // zero for a peer that raft does not know
 			if progress.Match > p.match && p.pongs.HasBegun() {
 				p.pongs.Break()
 			}
