@@ -13,7 +13,7 @@ import (
 const (
 	tick            = time.Second
 	electionTimeout = 2 * time.Second
-	idleTime = 15 * time.Second // passes after a tick without a step
+	idleTime        = 15 * time.Second // passes after a tick without a step
 	// lateStart is longer than any delay of a boot.
 	lateStart = time.Minute
 	timeLimit = 30 * time.Minute
