@@ -175,8 +175,8 @@ func readServiceCert(nodeDir string) ([]byte, error) {
 		_ = json.Unmarshal(text, &config) // the default applies to any other configuration
 	}
 	path := cmp.Or(config.Command.File, "service_cert.pem")
-	if !filepath.IsAbs(path) {
-		path = filepath.Join(nodeDir, path)
+	if !filepath.IsAbs(path) { // an organisation starts its node in the folder above
+		path = filepath.Join(nodeDir, strings.TrimPrefix(path, filepath.Base(nodeDir)+"/"))
 	}
 	return os.ReadFile(path)
 }

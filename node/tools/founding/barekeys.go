@@ -33,7 +33,7 @@ func ReadBareKeys(dir string, store profile.Store, files credential.Reader,
 	if err != nil {
 		return nil, err
 	}
-	k := &BareKeys{folder: &Folder{dir: dir, store: store}, existing: existing}
+	k := &BareKeys{folder: &Folder{dir: dir, store: store, KeyReader: files}, existing: existing}
 	for _, name := range []string{memberKeyFile, recoveryKeyFile, operatorKeyFile} {
 		if name == memberKeyFile && existing != nil {
 			continue

@@ -96,11 +96,17 @@ func FuzzInvitation(f *testing.F) {
 	})
 }
 
+func writeOperatorKey(t *testing.T, f *Folder) {
+	key, _, err := generateIdentity("operator")
+	fixture.Check(t, err)
+	fixture.Write(t, f.path(operatorKeyFile), key)
+}
+
 // Earlier releases bound the published names.
 func TestACommandIsRepeatedInAnEarlierFolder(t *testing.T) {
 	alice, _, _ := people(t)
 	f, c := &Folder{dir: t.TempDir(), Card: &alice.Card}, newCharter(t)
-	fixture.Write(t, f.path(operatorKeyFile), "key")
+	writeOperatorKey(t, f)
 	for _, files := range []func(Addresses) nodeFiles{
 		func(at Addresses) nodeFiles { return founderFiles(c, at, "") },
 		func(at Addresses) nodeFiles { return joinerFiles(c, at, c.Address, "") },

@@ -11,7 +11,7 @@ import (
 func TestOnlyANewFolderLimitsItsSnapshots(t *testing.T) {
 	alice, _, _ := people(t)
 	f, c := &Folder{dir: t.TempDir(), Card: &alice.Card}, newCharter(t)
-	fixture.Write(t, f.path(operatorKeyFile), "key")
+	writeOperatorKey(t, f)
 	at := fixture.Must(NewAddresses("a.example:1", "", ""))(t)
 	written := func() string { return string(fixture.File(t, f.path(NodeConfigFile))) }
 	for _, files := range []func(Addresses) nodeFiles{

@@ -18,6 +18,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/client"
+	"concordat/node/client/credential"
 	"concordat/node/client/profile"
 	"concordat/node/tools/ownnode"
 )
@@ -52,6 +53,8 @@ type Folder struct {
 	dir     string // absolute
 	Profile *profile.Profile
 	Card    *Card
+	// KeyReader decrypts the operator's key for the node, if that key has a passphrase.
+	KeyReader credential.Reader
 
 	store profile.Store   // may have copies of the profile
 	saved profile.Profile // as its file has it

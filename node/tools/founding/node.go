@@ -16,6 +16,7 @@ import (
 	"strconv"
 	"strings"
 
+	"concordat/ledger/keys"
 	"concordat/node/attest/platform"
 	"concordat/node/boot"
 	"concordat/node/config"
@@ -291,14 +292,27 @@ func joinerFiles(c *Charter, at Addresses, target, trusted string) nodeFiles {
 	return n
 }
 
+// operatorKeyForNode returns the operator's key in a form that a node reads. A node starts without
+// a person, so its copy has no passphrase.
+func (f *Folder) operatorKeyForNode() ([]byte, error) {
+	key, err := readFile(f.path(operatorKeyFile))
+	if _, unreadable := keys.ParsePrivateKeyPEM(key); err == nil && unreadable != nil {
+		key, err = f.KeyReader.ReadKey(f.path(operatorKeyFile))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("your operator's key: %w", err)
+	}
+	return key, nil
+}
+
 // writeNode writes the configuration last, so that no node starts with a part of its files.
 func (f *Folder) writeNode(n nodeFiles) error {
 	if IsExported(f.dir) {
 		return fmt.Errorf("this folder's node runs in Kubernetes: name no address; or, if that node is in no open service, uninstall its release, delete its volumes, and remove %s/", ExportDir)
 	}
-	key, err := readFile(f.path(operatorKeyFile))
+	key, err := f.operatorKeyForNode()
 	if err != nil {
-		return fmt.Errorf("your operator's key: %w", err)
+		return err
 	}
 	files := slices.Concat(n.others, []file{
 		{inNode(operatorKeyFile), key, true},

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 
 	"concordat/node/client/profile"
 )
@@ -38,6 +39,15 @@ func (f *Folder) SwitchKeys(next *Folder) error {
 	files, err := next.readKeyFiles()
 	if err != nil {
 		return err
+	}
+	if f.exists(inNode(operatorKeyFile)) {
+		key, err := next.operatorKeyForNode()
+		if err != nil {
+			return err
+		}
+		files = slices.Insert(files, len(files)-1, // the card stays last
+			file{inNode(operatorKeyFile), key, true},
+			file{inNode(operatorCertFile), []byte(next.Card.OperatorCert), false})
 	}
 	if err := f.keepOldKeys(OldKeysDir(next.Card.Identity)); err != nil {
 		return err
@@ -96,13 +106,6 @@ func (f *Folder) keepOldKeys(dir string) (err error) {
 func (f *Folder) takeKeyFile(w file) error {
 	if w.content == nil {
 		return removeIfThere(f.path(w.name))
-	}
-	if w.name == operatorKeyFile || w.name == operatorCertFile {
-		if inside := (file{inNode(w.name), w.content, w.private}); f.exists(inside.name) {
-			if err := f.writeFile(inside); err != nil {
-				return err
-			}
-		}
 	}
 	return f.writeFile(w)
 }

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"concordat/ledger"
@@ -22,6 +23,8 @@ import (
 	"concordat/tests/manual"
 )
 
+var threeKeys = []string{"member_privk.pem", "member_enc_privk.pem", "operator_privk.pem"}
+
 // keepOnly empties an organisation's folder, apart from some files.
 func keepOnly(t *testing.T, o *orgs.Org, names ...string) {
 	for _, e := range fixture.Must(os.ReadDir(o.Dir))(t) {
@@ -29,6 +32,60 @@ func keepOnly(t *testing.T, o *orgs.Org, names ...string) {
 			fixture.Check(t, os.RemoveAll(o.Path(e.Name())))
 		}
 	}
+}
+
+// encryptKeys gives keys a passphrase as KEYS.md says, and returns the flag that supplies it.
+func encryptKeys(t *testing.T, o *orgs.Org, names ...string) (flag string) {
+	flag = " --passphrase-file " + fixture.Save(t, "passphrase", "a long sentence\n")
+	for _, name := range names {
+		o.Run("concordat encrypt-key " + name + " copy.pem" + flag).Exits(0)
+		fixture.Check(t, os.Rename(o.Path("copy.pem"), o.Path(name)))
+	}
+	return flag
+}
+
+// The offline copies have a passphrase, which no node can ask for, and all machines are new.
+func TestEncryptedKeysRecoverOnNewMachines(t *testing.T) {
+	t.Parallel()
+	list := orgs.Found(t)
+	alice, bob := list[0], list[1]
+	alice.Run("concordat backup run ../backup").Exits(0)
+	orgs.CutPower(list)
+	flags := map[*orgs.Org]string{}
+	for _, o := range list[:2] {
+		keepOnly(t, o, threeKeys...)
+		o.LoseHome()
+		o.Address = orgs.New(t, "machine")[0].Address
+		flags[o] = encryptKeys(t, o, threeKeys...) + " --address " + o.Address
+	}
+	alice.Start("concordat recover start ../backup" + flags[alice]).
+		WaitOutput("the public ledger is read")
+	const approve = "concordat recover approve ../backup"
+	first := alice.Start(approve + flags[alice])
+	bob.Run(approve + flags[bob] + " --url https://" + alice.Address).Exits(0).
+		Prints("the service is open")
+	fixture.Equal(t, first.WaitExit(), 0)
+	bob.StartNode()
+	bob.Node.WaitOutput("this node is part of the service")
+	awaitOutput(t, bob, "concordat ledger verify node/ledger --service-cert ca_cert.pem",
+		"the ledger is valid")
+}
+
+// The new keys get a passphrase before the switch, and the node must still restart by itself.
+func TestARotationGivesTheNodeAKeyWithoutAPassphrase(t *testing.T) {
+	t.Parallel()
+	list := orgs.Found(t)
+	bob := list[1]
+	steps := manual.Read(t, "MEMBERS.md").Section(t, "## Rotate your keys")
+	orgs.RunPage(t, list, steps.Replace("concordat gov switch-keys --wait\n", ""))
+	flag := encryptKeys(t, bob, "new-keys/operator_privk.pem")
+	bob.Run("concordat gov switch-keys --wait").Fails().PrintsStderr("passphrase")
+	bob.Run("concordat gov switch-keys --wait" + flag).Exits(0)
+	fixture.Contains(t, string(fixture.File(t, bob.Path("operator_privk.pem"))), "ENCRYPTED")
+	bob.Node.Signal(syscall.SIGTERM)
+	bob.Node.WaitExit()
+	bob.StartNode()
+	bob.Node.WaitOutput("this node is part of the service")
 }
 
 // Alice and Bob have kept their three keys, and Carol the folder of `init member`.
@@ -54,7 +111,6 @@ func TestAllDisksAreLost(t *testing.T) {
 	authority := string(fixture.File(t, alice.Path("ca_cert.pem")))
 
 	orgs.CutPower(list)
-	threeKeys := []string{"member_privk.pem", "member_enc_privk.pem", "operator_privk.pem"}
 	keepOnly(t, alice, append(threeKeys, "dave_cert.pem", "dave_privk.pem", "receipt.json")...)
 	keepOnly(t, bob, threeKeys...)
 	fixture.Check(t, os.RemoveAll(carol.Dir))

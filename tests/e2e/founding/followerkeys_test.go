@@ -131,6 +131,27 @@ func TestVotingKeysStayOffline(t *testing.T) {
 		Prints("it signs with its own key", "for its follower")
 }
 
+// These are the steps of KEYS.md for a thief who has had the follower's file key and its folder.
+func TestAFollowerBeginsAgainAfterATheft(t *testing.T) {
+	t.Parallel()
+	alice := orgs.Found(t)[0]
+	stolen := map[string]string{}
+	for _, name := range []string{"follower.key", "follower_privk.pem"} {
+		stolen[name] = string(fixture.File(t, alice.Path(name)))
+	}
+	alice.Follower.Kill()
+	for _, name := range []string{"follower", "follower.key"} {
+		fixture.Check(t, os.Rename(alice.Path(name), filepath.Join(t.TempDir(), name)))
+	}
+	alice.StartFollower()
+	alice.Run("concordat gov follower-key").Exits(0)
+	waitSignsWith(t, alice, follow.SignsWithOwnKey)
+	awaitStatus(t, alice, "all is well", "2 of 3 followers")
+	for name, old := range stolen {
+		fixture.Equal(t, string(fixture.File(t, alice.Path(name))) == old, false, name)
+	}
+}
+
 // checkCommandsWithoutKey runs in a folder from which the member's keys were taken.
 func checkCommandsWithoutKey(t *testing.T, o *orgs.Org) {
 	t.Helper()

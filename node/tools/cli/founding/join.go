@@ -131,6 +131,7 @@ func (a app) runJoin(ctx context.Context, f *joinFlags, files credential.Reader,
 	if err != nil {
 		return err
 	}
+	folder.KeyReader = files
 	inv, err := f.readInvitation(file)
 	if err != nil {
 		return err

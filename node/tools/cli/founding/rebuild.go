@@ -178,6 +178,7 @@ func openKept(a *cmdutil.App, files credential.Reader, named cmdutil.SignerFlags
 	if err != nil {
 		return nil, err
 	}
+	folder.KeyReader = files
 	if key != nil && key.Member.ID != folder.Card.MemberID() {
 		return nil, cmdutil.Usagef("this folder is of another member than the key that you named: use an empty folder for that one's keys")
 	}

@@ -167,7 +167,8 @@ func (a app) runService(c *cobra.Command, f *serviceFlags, cardFiles []string) e
 	}
 	charter.Rules.Closed = f.closed
 	charter.Rules.FollowerKeys = constitutions.Load(text).Has("set_follower_keys")
-	member, err := loadMember(folder.Profile, cmdutil.CredentialReader(c))
+	folder.KeyReader = cmdutil.CredentialReader(c)
+	member, err := loadMember(folder.Profile, folder.KeyReader)
 	if err != nil {
 		return err
 	}

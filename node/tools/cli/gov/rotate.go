@@ -126,6 +126,7 @@ func (s *switchCommand) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	next.KeyReader = s.service.Credentials
 	if !s.unchecked {
 		if err := s.acknowledge(ctx, own, next); err != nil {
 			return err
