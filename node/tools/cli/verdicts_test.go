@@ -225,9 +225,11 @@ func TestAnAuditEndsWithItsVerdict(t *testing.T) {
 		fixture.File(t, "ledger/ledger_35-46.committed"))
 	const signed = " are as the service itself signed them. "
 	for line, want := range map[string]string{
-		"ledger":                     "2.46" + signed + "To rule out an old copy or a fork, add --receipt.",
-		"ledger --receipt 2.25.json": "2.46" + signed + "They are committed up to 2.25.",
-		"short --receipt 2.25.json":  "2.34" + signed + "A later file was left out: rename it as said above, and verify again.",
+		"ledger": "2.46" + signed + "To prove that they were committed, add --receipt.",
+		"ledger --receipt 2.25.json": "2.46" + signed + "They are committed up to 2.25. " +
+			"To rule out an old copy, add --at-least with a recent transaction.",
+		"ledger --receipt 2.25.json --at-least 2.25": "2.46" + signed + "They are committed up to 2.25.",
+		"short --receipt 2.25.json":                  "2.34" + signed + "A later file was left out: rename it as said above, and verify again.",
 	} {
 		got := run("ledger verify " + line + withCert).Exits(exitOK)
 		fixture.Equal(t, strings.HasSuffix(got.Out, "\nThe entries up to "+want+"\n"), true, got)

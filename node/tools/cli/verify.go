@@ -157,8 +157,9 @@ type auditResult struct {
 	PostQuantum    ledger.Seqno     `json:"post_quantum_from,omitempty"`
 	Floor          string           `json:"floor,omitempty"` // if the ledger continues it
 	Report         *reportSummary   `json:"report,omitempty"`
-	// For the text: whether something is wrong, and whether the service is trusted.
-	altered, trusted bool
+	// For the text: whether something is wrong, whether the service is trusted, and whether the
+	// auditor has named a transaction that the ledger must reach.
+	altered, trusted, hasKnownEnd bool
 }
 
 // auditPart is the range of entries that one service wrote, and who vouches for it.
@@ -254,6 +255,7 @@ func (a *app) verifyLedger(ctx context.Context, f verifyFlags, keys credential.R
 		a.Warn("--at-least names a transaction before these files, so its view is not checked")
 	}
 	out := newAuditResult(r, o.ServiceCert != nil)
+	out.hasKnownEnd = !o.AtLeast.IsZero()
 	if o.Floor != nil && r.OK() {
 		out.Floor = o.Floor.LastSigned.String()
 	}
@@ -501,9 +503,13 @@ func (r *auditResult) conclusion() string {
 	case r.EndsEarly != "":
 		return signed + " A later file was left out: rename it as said above, and verify again."
 	case r.CommittedTo == "":
-		return signed + " To rule out an old copy or a fork, add --receipt."
+		return signed + " To prove that they were committed, add --receipt."
 	}
-	return signed + " They are committed up to " + r.CommittedTo + "."
+	committed := signed + " They are committed up to " + r.CommittedTo + "."
+	if r.hasKnownEnd {
+		return committed
+	}
+	return committed + " To rule out an old copy, add --at-least with a recent transaction."
 }
 
 // writeService writes which service wrote the ledger, and on what.

@@ -5,6 +5,7 @@ package recovery
 import (
 	"crypto/rand"
 	"encoding/json"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -290,7 +291,8 @@ func TestAuthorityComesAndGoes(t *testing.T) {
 	s.Cert = fixture.Must(c.ServiceCertificate(t.Context()))(t)
 	verifyUnderAuthority(t, s, first, ca)
 
-	old := fetchNewestReceipt(t, s, first)
+	old, oldCopy := fetchNewestReceipt(t, s, first), t.TempDir()
+	fixture.Check(t, os.CopyFS(oldCopy, os.DirFS(first.Files().Ledger)))
 	s.Pass(first, setAuthority)
 	next := fixture.Save(t, "next.pem", fetchAuthority(t, first).Cert)
 	fixture.Equal(t, curlTrusts(t, first, ca), false, "the replaced authority")
@@ -298,6 +300,10 @@ func TestAuthorityComesAndGoes(t *testing.T) {
 	fixture.Fails(t, fixture.Err(receipt.Verify(old, fixture.File(t, next), receipt.Options{})),
 		"this authority has not certified")
 	runExpecting(t, 4, "ledger", "verify", first.Files().Ledger, "--service-cert", ca)
+	// An auditor needs only the new certificate. The old one lets in what its key has vouched for.
+	runExpecting(t, 0, "ledger", "verify", first.Files().Ledger, "--service-cert", next)
+	runExpecting(t, 4, "ledger", "verify", oldCopy, "--service-cert", next)
+	runExpecting(t, 0, "ledger", "verify", oldCopy, "--service-cert", afterStrangers(t, ca, next))
 
 	s.Pass(first, removeAuthority)
 	fixture.Equal(t, fetchAuthority(t, first), authorityInfo{})
