@@ -52,6 +52,15 @@ func TestTheToolIsNotTakenForTheNodesCode(t *testing.T) {
 	}
 }
 
+// The nodes have gone back from the voted code, and a member runs the fix of that code.
+func TestAnUnfinishedUpgradeSaysThatItIsNotToThisProgram(t *testing.T) {
+	s := newState()
+	voted(s)
+	got := fixture.Must(s.targetProgram(&Request{}))(t)
+	fixture.Equal(t, got.Code, newCode)
+	fixture.Contains(t, got.note, "not this program", "gov upgrade FILE")
+}
+
 func TestAFileThatIsNoNodeGetsAWarning(t *testing.T) {
 	for content, warns := range map[string]bool{"#!/bin/sh": true, tables.NodesInfo: false} {
 		p := fixture.Must(measureProgram(fixture.Save(t, "program", content)))(t)

@@ -56,6 +56,7 @@ func (a app) proposeUpgrade(ctx context.Context, f *proposeFlags, s *upgrade.Sta
 	text, left := s.NextProposal(), s.DescribeStepsLeft()
 	switch {
 	case text == nil && len(left) > 0:
+		a.printNotes(s.Notes())
 		return cmdutil.NotReady(fmt.Errorf("nothing needs a vote now. %s", left[0]))
 	case text == nil && a.Output == "id":
 		return nil
