@@ -68,4 +68,6 @@ func TestAPreviewWarnsWhenStoredResponsesAreHiddenLess(t *testing.T) {
 		codes := warningCodes(w.previewNow(confidentialApp(setting)))
 		fixture.Equal(t, slices.Contains(codes, preview.LessConfidential), want, setting)
 	}
+	sameBlock := w.previewNow(confidentialApp(`{"entry_bytes":8192,"response_bytes":4096}`))
+	fixture.Contains(t, fmt.Sprint(sameBlock.Warnings), "Adding or removing stored_bytes")
 }

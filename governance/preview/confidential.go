@@ -32,12 +32,14 @@ func (c *stateComparison) checkPadding() {
 	case now.Max(old) == now && !losesCompactRoom(old, now):
 	case !now.IsSet():
 		c.warn(LessConfidential, "The application would no longer be confidential: the sizes of entries and responses, logs and metrics could tell each host what others ask, and how they are answered.")
-	case now.Entry >= old.Entry && now.Response >= old.Response:
-		c.warn(LessConfidential, "The responses that the application stores for retries would be padded differently, so sizes could tell more: to %d bytes, in place of %d.",
-			now.StoredBlock(), old.StoredBlock())
-	default:
+	case now.Entry < old.Entry || now.Response < old.Response:
 		c.warn(LessConfidential, "The application would be padded less, so sizes could tell more: entries to %d bytes and responses to %d, in place of %d and %d.",
 			now.Entry, now.Response, old.Entry, old.Response)
+	case now.StoredBlock() < old.StoredBlock():
+		c.warn(LessConfidential, "The responses that the application stores for retries would be padded less, so sizes could tell more: to %d bytes, in place of %d.",
+			now.StoredBlock(), old.StoredBlock())
+	default:
+		c.warn(LessConfidential, "Adding or removing stored_bytes changes the length of the responses that the application stores for retries, so the sizes of entries could tell more. `concordat app test` checks the new sizes.")
 	}
 }
 

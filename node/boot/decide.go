@@ -81,7 +81,7 @@ func (v *View) decideWaiting() Decision {
 		return v.mayJoinService(s) && s.Address > v.Self.Refusal.Address
 	}
 	if s := cmp.Or(v.find(isNext), v.find(v.mayJoinService)); s != nil {
-		return v.join(s, "an open service")
+		return v.join(s, "a running service")
 	}
 	if v.Self.MustRecover {
 		return decide(Recover, "its folder has that instruction: each member now runs `concordat recover approve`")

@@ -30,7 +30,7 @@ type trust struct {
 
 // Neither error advises trusting the service: anybody may answer at an address.
 var (
-	errNoDescent = errors.New("it shows no descent from the service that this node knows")
+	errNoDescent = errors.New("it shows no descent from the service that this node knows; during a recovery that can pass within seconds")
 	errNoAnchor  = errors.New("this node knows no service: get the certificate of yours from its members, for command.service_certificate_file")
 )
 

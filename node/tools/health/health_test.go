@@ -70,6 +70,9 @@ func TestSummarize(t *testing.T) {
 		{func(f *Facts) { f.Member.Status = "Accepted" }, None, "gov activate"},
 		{func(f *Facts) { f.Member = nil }, NotReady, "no member of"},
 		{func(f *Facts) { f.FollowerFault = fs.ErrNotExist }, Behind, "has never run"},
+		{func(f *Facts) {
+			f.Network.Status, f.FollowerFault = tables.ServiceOpening, fs.ErrNotExist
+		}, NotReady, "begins to verify the ledger once the service is open"},
 		{func(f *Facts) { f.Follower.At = now.Add(-time.Hour) }, Behind, "has not run since"},
 		{func(f *Facts) {
 			f.VacantSeats, f.Follower.Alerts = 1, []alert.Alert{{Kind: alert.Fork, Text: "a\nfork"}}

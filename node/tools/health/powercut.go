@@ -137,7 +137,7 @@ func describeAbsentFollowers(r *readiness.Report) string {
 		return ""
 	}
 	return "may need the members, since no follower checks in as ready for " +
-		nameMembers(r, absent) + " (`concordat up` starts a follower; those of older versions never check in)"
+		nameMembers(r, absent) + " (`concordat up` starts a follower; after a recovery it needs some seconds; those of older versions never check in)"
 }
 
 func describeMissingRule(r *readiness.Report) string {

@@ -279,6 +279,9 @@ func (s *Summary) judgePowerCut(f *Facts, now time.Time) {
 // vote is a duty of the member, and no problem of the service.
 func judgeFollower(f *Facts, now time.Time) (Severity, string) {
 	switch {
+	case errors.Is(f.FollowerFault, fs.ErrNotExist) && f.Network != nil &&
+		f.Network.Status == tables.ServiceOpening:
+		return Behind, "your follower begins to verify the ledger once the service is open"
 	case errors.Is(f.FollowerFault, fs.ErrNotExist):
 		return Behind, "your follower has never run"
 	case errors.Is(f.FollowerFault, follow.ErrSilent):

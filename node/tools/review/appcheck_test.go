@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 
 	"concordat/ledger/keys"
@@ -18,6 +19,7 @@ func TestAProposalMayNeedOnlyWhatAllNodesHave(t *testing.T) {
 		"confidential":true}}}},"modules":[{"name":"a.js","module":"export function f() {}"}]}}}`
 	key := fixture.Must(fixture.Must(keys.GenerateHybridKey())(t).PublicPEM())(t)
 	hybrid := fmt.Sprintf(`{"name":"set_member","args":{"encryption_pub_key":%q}}`, key)
+	compact := strings.Replace(app, `"confidential":true`, `"confidential":{"stored_bytes":1024}`, 1)
 	for _, c := range []struct{ action, seat, version, lacks string }{
 		{app, `{"version":"0.6.0-dev"}`, "", ""},
 		{app, `{"version":"0.6.0"},{"version":"0.5.0-dev"}`, "", "lacks confidential (since 0.6.0):"},
@@ -25,6 +27,8 @@ func TestAProposalMayNeedOnlyWhatAllNodesHave(t *testing.T) {
 		{app, "", "ccf-7.0.0-concordat-0.4.0-dev", "lacks org_cert (since 0.5.0), confidential"},
 		{app, "", "ccf-7.0.0-concordat-0.1.0+dev", `"0.3.0", lacks org_cert`},
 		{app, "", "ccf-7.0.0", ""},
+		{compact, `{"version":"0.7.0"},{"version":"0.6.0"}`, "", "lacks compact_responses (since 0.7.0):"},
+		{compact, `{"version":"0.7.0"}`, "", ""},
 		{`{"name":"set_closed_service"}`, `{"version":"0.5.0"}`, "", "lacks closed_service"},
 		{`{"name":"set_post_quantum"}`, `{"version":"0.5.0"}`, "", "lacks post_quantum"},
 		{hybrid, `{"version":"0.5.0"}`, "", "lacks hybrid_keys"},

@@ -46,7 +46,9 @@ func TestARetiredNodeServesNobodyAndIsNotJoined(t *testing.T) {
 	powerOn(rest...)
 	openByVote(s, rest...)
 	for _, m := range rest {
-		fixture.Equal(t, strings.Contains(m.Log(), old.address+" has an open service"), false)
+		for _, reason := range []string{" has an open service", " has a running service"} {
+			fixture.Equal(t, strings.Contains(m.Log(), old.address+reason), false, reason)
+		}
 	}
 	old.await(boot.Open, "members removed it")
 }
