@@ -159,11 +159,27 @@ concordat call /app/offers --as user1`)
 	expectInOrder(t, runPage(t, fakeCheckout(t), page), `{"title":"A desk","price":700}`)
 }
 
-// Three lists of 100,000 ids are loaded by the lines of the sample's README.
+func readCleanRoomPage(t *testing.T) manual.Page {
+	return manual.Read(t, "../js-apps/clean-room/README.md")
+}
+
 func TestCleanRoomManual(t *testing.T) {
 	t.Parallel()
+	page := readCleanRoomPage(t)
+	steps := page.Steps()
+	const ask = "```sh\nconcordat call /app/overlaps"
+	var repeated string // as the page's text says
+	for _, name := range []string{"south", "west"} {
+		repeated += "```sh\n" + strings.ReplaceAll(steps[2].Script, "north", name) + steps[3].Script + "```\n\n"
+	}
+	runPage(t, fakeCheckout(t), page.Replace(ask, repeated+ask))
+}
+
+// Three lists of 100,000 ids are loaded by the lines of the sample's README.
+func TestCleanRoomLoadsLongLists(t *testing.T) {
+	t.Parallel()
 	s := service.Start(t, service.Options{App: "js-apps/clean-room"})
-	readme := manual.Page{Text: string(fixture.File(t, fixture.Root(t), "js-apps/clean-room/README.md"))}
+	readme := readCleanRoomPage(t)
 	ledgerBytes := func() (size int) {
 		for _, e := range service.Ledger(s, filepath.Join(s.Leader().Dir, "ledger")) {
 			size += len(e.Raw)
@@ -189,7 +205,7 @@ func TestCleanRoomManual(t *testing.T) {
 			fixture.Write(t, filepath.Join(dir, file), pem.EncodeToMemory(block))
 		}
 		runScript(t, dir, fmt.Sprintf("set -e; seq -f %%032.0f %d %d > ids.txt\n%s",
-			i*ids/4+1, i*ids/4+ids, codeBlocks(readme, "sh")[0]), env, caller)
+			i*ids/4+1, i*ids/4+ids, readme.Steps()[3].Script), env, caller)
 	}
 	fixture.Contains(t, runScript(t, dir, "concordat call /app/overlaps $CALLER", env, caller),
 		`[{"party":"org:north","hundreds":500},{"party":"org:south","hundreds":750}]`)

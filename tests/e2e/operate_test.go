@@ -9,17 +9,17 @@ import (
 	"testing"
 
 	"concordat/tests/e2e/founding/orgs"
-	"concordat/tests/fixture"
 	"concordat/tests/fixture/ports"
 	"concordat/tests/manual"
 	"concordat/tests/service"
 )
 
-// operateFunctions are for the hidden lines of operatorPages. Bob's vote is the second of three.
+// operateFunctions are for the hidden lines of the pages. Each vote is the second of three.
 const operateFunctions = `
 open_proposal() { concordat gov show | grep -E '^[0-9a-f]{64} Open'; }
-bob_votes() (
-  cd ../bob
+bob_votes() { votes bob; }
+votes() (
+  cd "../$1"
   await open_proposal
   concordat gov vote "$(open_proposal | cut -c1-64)" | grep Accepted
 )
@@ -30,10 +30,10 @@ follower_is_current() {
   commit=$(curl -s --cacert ca_cert.pem https://127.0.0.1:8000/node/commit | grep -oE '[0-9]+\.[0-9]+')
   concordat follow status | grep -F "verified up to $commit,"
 }
-# No follower may know more than Alice's, whose copy is recovered. One of her sources is dead.
+# No follower may know more than Alice's, whose copy is recovered.
 settle_followers() {
   stop alice_follower bob_follower carol_follower
-  concordat follow --once || [ $? = 3 ]
+  concordat follow --once
 }
 `
 
@@ -78,46 +78,66 @@ func foundInTerminals(t *testing.T, list []*orgs.Org) *manual.Shell {
 	return shell
 }
 
-// operatorPages joins the pages for operators, in an order that one service can go through. Alice's
-// first node dies as late as possible, because the other sections use its address. Packages moves,
-// founding and years run the sections that are left out.
-func operatorPages(t *testing.T) manual.Page {
-	const renewal = "## Renew certificates\n"
-	operate, recovery := manual.Read(t, "OPERATE.md"), manual.Read(t, "RECOVER.md")
-	fixture.Contains(t, operate.Text, renewal)
-	nodes := manual.Read(t, "NODES.md")
-	move := nodes.Section(t, "## Move a node").Text
-	death := nodes.Section(t, "## Replace a dead node").Text
-	upgrade := manual.Read(t, "UPGRADE.md").Section(t, "## Upgrade without downtime").Text
-	return manual.Page{Text: operate.Replace(renewal, upgrade+renewal).Text +
-		manual.Read(t, "STUCK.md").Text +
-		nodes.Replace(move, "", death, "").Text +
-		recovery.Section(t, "## Back up").Text +
-		manual.Read(t, "FOLLOWERS.md").Text +
-		manual.Read(t, "MONITOR.md").Text +
-		death +
-		recovery.Section(t, "## Recover by hand").Text}
-}
-
-func TestOperateManual(t *testing.T) {
-	t.Parallel()
-	list := orgs.New(t, "alice", "bob", "carol", "spare")
-	shell := foundInTerminals(t, list[:3])
+// operatorShell is in Alice's folder of a service that has just been founded. Its run gives a page
+// the addresses of that service.
+func operatorShell(t *testing.T) (shell *manual.Shell, run func(manual.Page)) {
+	list := orgs.New(t, "alice", "bob", "carol", "added", "moved")
+	shell = foundInTerminals(t, list[:3])
+	byName := func(o *orgs.Org) string { return strings.Replace(o.Address, "127.0.0.1", "localhost", 1) }
 	addresses := []string{
 		"127.0.0.1:8000", list[0].Address, "127.0.0.1:8001", list[1].Address,
-		"node4.example.com:8000", "localhost" + list[3].Address[len("127.0.0.1"):],
-		"127.0.0.1:8100", "127.0.0.1:0",
+		"node4.example.com:8000", byName(list[3]), "new.example.com:8000", byName(list[4]),
+		"127.0.0.1:8100", "127.0.0.1:0", "127.0.0.1:8500", ports.Address(t),
 	}
 	shell.Exec(manual.Page{Text: operateFunctions}.Replace(addresses...).Text)
+	return shell, func(page manual.Page) { shell.Run(page.Replace(addresses...)) }
+}
 
-	shell.Run(operatorPages(t).Replace(addresses...))
+// Each page begins in a service of its own, as its first lines say.
+func TestOperateManual(t *testing.T) {
+	t.Parallel()
+	// The page's other section is for a service that was founded by hand, which package years has.
+	pages := map[string]manual.Page{
+		"UPGRADE.md": manual.Read(t, "UPGRADE.md").Section(t, "## Upgrade without downtime"),
+	}
+	for _, name := range []string{"OPERATE.md", "STUCK.md", "FOLLOWERS.md", "MONITOR.md"} {
+		pages[name] = manual.Read(t, name)
+	}
+	for name, page := range pages {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			_, run := operatorShell(t)
+			run(page)
+		})
+	}
+}
+
+// By the page's text, Bob's proposal is accepted and his programs stop before he starts them anew.
+func TestNodesManual(t *testing.T) {
+	t.Parallel()
+	shell, run := operatorShell(t)
+	run(manual.Read(t, "NODES.md").Replace(
+		"# bob\nconcordat node move", "cd ../bob\nconcordat node move",
+		"```sh\n# bob\nconcordat up", "<!-- test: votes carol; stop bob_follower bob -->\n```sh terminal=bob\nconcordat up"))
+	shell.Exec(`shows bob 'this node is part of the service'; await concordat status`)
+}
+
+// Package founding runs the section in which all disks are lost, which is another way to recover.
+func TestRecoverByHandManual(t *testing.T) {
+	t.Parallel()
+	shell, run := operatorShell(t)
+	page := manual.Read(t, "RECOVER.md")
+	run(page.Section(t, "## Back up"))
+	run(page.Section(t, "## Recover by hand"))
 
 	// Up to its opening, the recovered service has warned only of the virtual platform.
 	shell.Exec(`shows alice 'the private ledger is read'
 test -z "$(sed -n '/the private ledger is read/q; /level=[WE]/p' "$terminals/alice.log" | grep -v virtual | tee /dev/stderr)"`)
 
-	shell.RunStep(manual.Step{Terminal: "alice_follower", Script: "concordat follow\n"})
-	shell.Exec(`shows alice_follower 'following a service'; await concordat status
+	for _, name := range []string{"bob", "carol"} { // the text of step 5
+		shell.RunStep(manual.Step{Terminal: name, Script: "cd ../" + name + "\nconcordat up\n"})
+	}
+	shell.Exec(`await sh -c "concordat status | grep '3 of 3 alive'"; await concordat status
 shows gateway 127.0.0.1; stop gateway alice alice_follower
 concordat ledger verify node/ledger --service-cert ca_cert.pem
 concordat backup verify follower --service-cert ca_cert.pem`)

@@ -47,6 +47,55 @@ func awaitOutput(t *testing.T, o *orgs.Org, line string, parts ...string) (out s
 	return out
 }
 
+// The page's examples continue each other. Its text adds Dave's vote to the rotation, the restarts
+// and Bob's new node, and tells this service to skip the vote for post-quantum keys.
+func TestMembersManualInItsOrder(t *testing.T) {
+	t.Parallel()
+	list := orgs.New(t, "alice", "bob", "carol", "dave", "new-bob")
+	alice, bob, carol, dave, newBob := list[0], list[1], list[2], list[3], list[4]
+	for _, o := range list {
+		o.UsesUp = true
+	}
+	newBob.Address = bob.Address
+	orgs.RunPage(t, list[:3], manual.Read(t, "DEPLOY.md").Section(t, "## Found a service"))
+	awaitOutput(t, alice, "concordat status", "all is well", "2 of 3 followers")
+	page := manual.Read(t, "MEMBERS.md").
+		Replace("127.0.0.1:8000", alice.Address, "127.0.0.1:8003", dave.Address)
+	admission := page.Section(t, "## Admit an organisation")
+	join := admission.Steps()[2]
+	joinAs := func(o *orgs.Org, output string) {
+		flag := regexp.MustCompile(`--fingerprint \S+`).FindString(output)
+		lines := strings.NewReplacer("--fingerprint FINGERPRINT", flag, "# dave", "# "+o.Name,
+			dave.Address, o.Address)
+		step := join
+		step.Script = lines.Replace(join.Script)
+		orgs.RunStep(t, list, step)
+		awaitOutput(t, o, "concordat status", "all is well", "4 of 4 alive")
+	}
+	stop := func(o *orgs.Org) {
+		o.Node.Signal(os.Interrupt)
+		o.Node.WaitExit()
+	}
+
+	joinAs(dave, orgs.RunVotes(t, list, list[:3], admission.Replace(join.Script, "# dave\n")))
+
+	rotation := page.Section(t, "## Rotate your keys").Replace("# carol", "# carol, dave")
+	orgs.RunVotes(t, list, list[:4], rotation)
+	stop(bob)
+	bob.StartUp()
+	bob.Node.WaitOutput("this node is part of the service")
+	awaitOutput(t, bob, "concordat status", "all is well", "4 of 4 alive")
+
+	stayers := []*orgs.Org{alice, carol, dave}
+	replacement := orgs.RunVotes(t, list, stayers, page.Section(t, "## Replace lost or stolen keys"))
+	stop(bob)
+	joinAs(newBob, replacement)
+
+	stayers = []*orgs.Org{newBob, carol, dave}
+	orgs.RunVotes(t, list, stayers, page.Section(t, "## Expel an organisation"))
+	awaitOutput(t, carol, "concordat status", "3 of 3 alive", "alice (expelled on ")
+}
+
 // Two of three rotate, who were a majority.
 func TestOrganisationsRotateTheirKeysAndKeepTheirNodes(t *testing.T) {
 	t.Parallel()

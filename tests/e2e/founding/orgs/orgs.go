@@ -65,6 +65,20 @@ var decided = regexp.MustCompile(`(?m)^([0-9a-f]{64}) .*\(transaction ([\d.]+), 
 // proposal in place of ID. It returns the lines that ran.
 func RunPage(t testing.TB, list []*Org, page manual.Page) (lines []string) {
 	t.Helper()
+	lines, _ = runPage(t, list, list, page)
+	return lines
+}
+
+// RunVotes is RunPage for a page on which the members change: only the nodes of those in running
+// must learn of each vote. It returns what the commands printed.
+func RunVotes(t testing.TB, list, running []*Org, page manual.Page) (output string) {
+	t.Helper()
+	_, output = runPage(t, list, running, page)
+	return output
+}
+
+func runPage(t testing.TB, list, running []*Org, page manual.Page) (lines []string, output string) {
+	t.Helper()
 	var pairs []string
 	for i, o := range list {
 		pairs = append(pairs, fmt.Sprintf("127.0.0.1:%d", 8000+i), o.Address)
@@ -73,16 +87,16 @@ func RunPage(t testing.TB, list []*Org, page manual.Page) (lines []string) {
 	for _, step := range page.Replace(pairs...).Steps() {
 		step.Script = strings.ReplaceAll(step.Script, " ID\n", " "+proposal+"\n")
 		ran, out := RunStep(t, list, step)
-		lines = append(lines, ran...)
+		lines, output = append(lines, ran...), output+out
 		if m := decided.FindStringSubmatch(out); m != nil {
 			proposal = m[1]
-			for _, o := range list { // no reader types faster than a node replicates
+			for _, o := range running { // no reader types faster than a node replicates
 				id := fixture.Must(ledger.ParseTxID(m[2]))(t)
 				fixture.Check(t, o.Client().WaitCommitted(t.Context(), id))
 			}
 		}
 	}
-	return lines
+	return lines, output
 }
 
 // CutPower kills all followers, once they follow, and then all nodes.
@@ -99,10 +113,11 @@ func CutPower(list []*Org) {
 // RunStep runs a block of the manual, in which a comment such as "# alice, bob" names the folders
 // of the lines below it. The output that the page prints is that of all followers if the block
 // starts one, or else of its commands. RunStep returns the lines that ran, and what those commands
-// printed.
+// printed, with their standard error last.
 func RunStep(t testing.TB, list []*Org, step manual.Step) (lines []string, output string) {
 	t.Helper()
 	var folders []*Org
+	var errs string
 	for line := range strings.SplitSeq(strings.TrimSpace(step.Script), "\n") {
 		if names, ok := strings.CutPrefix(line, "# "); ok {
 			folders = slices.DeleteFunc(slices.Clone(list), func(o *Org) bool {
@@ -125,7 +140,7 @@ func RunStep(t testing.TB, list []*Org, step manual.Step) (lines []string, outpu
 			default:
 				result := o.runLine(line)
 				step.CheckWarnings(t, result.Out+result.Errs)
-				output += result.Out
+				output, errs = output+result.Out, errs+result.Errs
 			}
 		}
 	}
@@ -138,7 +153,7 @@ func RunStep(t testing.TB, list []*Org, step manual.Step) (lines []string, outpu
 	if line := step.Lacks(output); line != "" && !follows {
 		t.Fatalf("the output lacks %q:\n%s\n%s", line, step.Script, output)
 	}
-	return lines, output
+	return lines, output + errs
 }
 
 // runLine runs a line that must succeed. Those of the founding must say what comes next.
