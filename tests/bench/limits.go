@@ -94,17 +94,19 @@ var limits = map[string][]page.Limit{
 }
 
 // These processors have AVX-512, which onnxruntime can use, and this engine cannot. The names are
-// those that their virtual machines report.
+// those of package machine.
 const (
-	xeon2GHz = "Intel(R) Xeon(R) Processor @ 2.00GHz"
-	xeonAMX  = "Intel(R) Xeon(R) Processor"
+	xeon2GHz   = "Intel(R) Xeon(R) Processor @ 2.00GHz"
+	xeonAMX    = "Intel(R) Xeon(R) Processor"
+	epycAVX512 = "AMD EPYC with AVX-512"
 )
 
 // mostByProcessor has the upper limits that differ on a processor, by row. Each is a tenth above
 // the greatest figure that was measured there.
 var mostByProcessor = map[string]map[string]float64{
-	xeon2GHz: {"all-MiniLM-L6-v2, 128": 1.9, "ResNet-18": 2.45},
-	xeonAMX:  {"random forest, 1 row": 1.3, "all-MiniLM-L6-v2 in int8": 3.15, "ResNet-18": 1.85},
+	xeon2GHz:   {"all-MiniLM-L6-v2, 128": 1.9, "ResNet-18": 2.45},
+	xeonAMX:    {"random forest, 1 row": 1.3, "all-MiniLM-L6-v2 in int8": 3.15, "ResNet-18": 1.85},
+	epycAVX512: {"all-MiniLM-L6-v2, 128": 1.76, "all-MiniLM-L6-v2 in int8": 2.52, "ResNet-18": 2.48},
 }
 
 // limitsOf returns the limits of a section, for the processor that is named below its tables.

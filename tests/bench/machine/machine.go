@@ -73,6 +73,10 @@ func Describe() Run {
 	_, rest, _ := strings.Cut(string(b), "model name")
 	line, _, _ := strings.Cut(rest, "\n")
 	r.Model = strings.TrimLeft(line, "\t :")
+	// Virtual machines report this one name for several generations.
+	if r.Model == "AMD EPYC" && strings.Contains(rest, " avx512f ") {
+		r.Model += " with AVX-512"
+	}
 	b, _ = os.ReadFile("/proc/sys/kernel/osrelease")
 	r.Kernel = strings.TrimSpace(string(b))
 	b, _ = os.ReadFile("/proc/loadavg")
