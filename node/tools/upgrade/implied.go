@@ -14,7 +14,7 @@ import (
 
 const (
 	ownProgramNote  = "No code was named, so the new code is the file of this very program. If the nodes run another one, such as concordat-node or an enclave, name its new version or its --host-data."
-	votedCodeNote   = "No code was named, so the new code is that of the upgrade which members last voted for, and not this program. To upgrade to another program instead, name its file: `concordat gov upgrade FILE --vote`."
+	votedCodeNote   = "No code was named, so the new code is that of the upgrade which members last voted for. To upgrade to other code instead, name its program's file, or its --measurement or --host-data."
 	nextUpgradeNote = "All seats run the code that members chose last. For a further upgrade, name the new program, or its --measurement or --host-data."
 )
 
@@ -33,11 +33,12 @@ func (s *State) impliedProgram(r *Request, isVoted bool) (program, error) {
 	// A program of the nodes' own version is no upgrade, unless a member proposes it as one.
 	wantsNext := s.hasOlderNode() || !r.PlanOnly && (!isVoted || r.TrialDays == nil)
 	isLeft := func(n *node) bool { return !s.votedCode().matches(n.code) }
+	isUnfinished := isVoted && slices.ContainsFunc(s.trusted, isLeft)
 	switch {
-	case isVoted && (r.EndTrial || isListed || !mayBeOwn && slices.ContainsFunc(s.trusted, isLeft)):
-		return program{Code: s.votedCode()}, nil
-	case isVoted && slices.ContainsFunc(s.trusted, isLeft): // this may be a fix for the voted code
+	case isUnfinished && !r.EndTrial && !s.votedCode().matches(own.Code):
 		return program{Code: s.votedCode(), note: votedCodeNote}, nil
+	case isUnfinished || isVoted && (r.EndTrial || isListed):
+		return program{Code: s.votedCode()}, nil
 	case isListed:
 		return own, nil
 	case mayBeOwn && wantsNext: // during a trial, this is a fix that has come out

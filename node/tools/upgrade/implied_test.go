@@ -52,13 +52,27 @@ func TestTheToolIsNotTakenForTheNodesCode(t *testing.T) {
 	}
 }
 
-// The nodes have gone back from the voted code, and a member runs the fix of that code.
+// The nodes have gone back from the voted code, and a member may mean to propose other code.
 func TestAnUnfinishedUpgradeSaysThatItIsNotToThisProgram(t *testing.T) {
-	s := newState()
-	voted(s)
-	got := fixture.Must(s.targetProgram(&Request{}))(t)
-	fixture.Equal(t, got.Code, newCode)
-	fixture.Contains(t, got.note, "not this program", "gov upgrade FILE")
+	own := fixture.Must(measureProgram(""))(t).HostData
+	for name, c := range map[string]struct {
+		change func(*State)
+		notes  bool
+	}{
+		"a fix": {func(*State) {}, true},
+		"the previous program": {func(s *State) {
+			s.policy.Virtual.HostData = append(s.policy.Virtual.HostData, own)
+		}, true},
+		"on hardware":       {func(s *State) { s.format = tables.QuoteSGX }, true},
+		"the voted program": {func(s *State) { s.voted.HostData = own }, false},
+	} {
+		s := newState()
+		voted(s)
+		c.change(s)
+		got := fixture.Must(s.impliedProgram(&Request{}, true))(t)
+		fixture.Equal(t, got.Code, s.votedCode(), name)
+		fixture.Equal(t, got.note == votedCodeNote, c.notes, name)
+	}
 }
 
 func TestAFileThatIsNoNodeGetsAWarning(t *testing.T) {
