@@ -58,6 +58,8 @@ type Folder struct {
 
 	store profile.Store   // may have copies of the profile
 	saved profile.Profile // as its file has it
+
+	unlockedOperatorKey []byte // so that a command asks for its passphrase once
 }
 
 // file has its name below a folder.

@@ -295,9 +295,13 @@ func joinerFiles(c *Charter, at Addresses, target, trusted string) nodeFiles {
 // operatorKeyForNode returns the operator's key in a form that a node reads. A node starts without
 // a person, so its copy has no passphrase.
 func (f *Folder) operatorKeyForNode() ([]byte, error) {
+	if f.unlockedOperatorKey != nil {
+		return f.unlockedOperatorKey, nil
+	}
 	key, err := readFile(f.path(operatorKeyFile))
 	if _, unreadable := keys.ParsePrivateKeyPEM(key); err == nil && unreadable != nil {
 		key, err = f.KeyReader.ReadKey(f.path(operatorKeyFile))
+		f.unlockedOperatorKey = key
 	}
 	if err != nil {
 		return nil, fmt.Errorf("your operator's key: %w", err)

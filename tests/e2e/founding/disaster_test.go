@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -51,12 +52,13 @@ func TestEncryptedKeysRecoverOnNewMachines(t *testing.T) {
 	alice, bob := list[0], list[1]
 	alice.Run("concordat backup run ../backup").Exits(0)
 	orgs.CutPower(list)
-	flags := map[*orgs.Org]string{}
+	passphrase, flags := map[*orgs.Org]string{}, map[*orgs.Org]string{}
 	for _, o := range list[:2] {
 		keepOnly(t, o, threeKeys...)
 		o.LoseHome()
 		o.Address = orgs.New(t, "machine")[0].Address
-		flags[o] = encryptKeys(t, o, threeKeys...) + " --address " + o.Address
+		passphrase[o] = encryptKeys(t, o, threeKeys...)
+		flags[o] = passphrase[o] + " --address " + o.Address
 	}
 	alice.Start("concordat recover start ../backup" + flags[alice]).
 		WaitOutput("the public ledger is read")
@@ -65,10 +67,21 @@ func TestEncryptedKeysRecoverOnNewMachines(t *testing.T) {
 	bob.Run(approve + flags[bob] + " --url https://" + alice.Address).Exits(0).
 		Prints("the service is open")
 	fixture.Equal(t, first.WaitExit(), 0)
-	bob.StartNode()
+	bob.Run("concordat gov follower-key" + passphrase[bob]).Exits(0) // as `recover approve` says
+	bob.StartUp()
 	bob.Node.WaitOutput("this node is part of the service")
+	waitSignsWith(t, bob, follow.SignsWithOwnKey)
 	awaitOutput(t, bob, "concordat ledger verify node/ledger --service-cert ca_cert.pem",
 		"the ledger is valid")
+}
+
+// The service is closed, and only the node's copy of the operator's key has no passphrase.
+func TestABackupNeedsNoPassphrase(t *testing.T) {
+	t.Parallel()
+	alice := orgs.Found(t, orgs.By(orgs.New(t, "alice")...), orgs.WithFlags("--closed"))[0]
+	encryptKeys(t, alice, threeKeys...)
+	fixture.Check(t, os.Remove(alice.Path("follower_privk.pem")))
+	alice.Run("concordat backup run ../backup").Exits(0)
 }
 
 // The new keys get a passphrase before the switch, and the node must still restart by itself.
@@ -76,10 +89,12 @@ func TestARotationGivesTheNodeAKeyWithoutAPassphrase(t *testing.T) {
 	t.Parallel()
 	list := orgs.Found(t)
 	bob := list[1]
-	steps := manual.Read(t, "MEMBERS.md").Section(t, "## Rotate your keys")
-	orgs.RunPage(t, list, steps.Replace("concordat gov switch-keys --wait\n", ""))
+	id := regexp.MustCompile(`(?m)^[0-9a-f]{64}`).FindString(
+		bob.Run("concordat gov rotate --vote").Exits(0).Out)
 	flag := encryptKeys(t, bob, "new-keys/operator_privk.pem")
-	bob.Run("concordat gov switch-keys --wait").Fails().PrintsStderr("passphrase")
+	bob.Run("concordat gov switch-keys --wait").Fails().PrintsStderr("passphrase") // before the vote
+	awaitOutput(t, list[2], "concordat gov show "+id, "Open")
+	list[2].Run("concordat gov vote " + id).Exits(0)
 	bob.Run("concordat gov switch-keys --wait" + flag).Exits(0)
 	fixture.Contains(t, string(fixture.File(t, bob.Path("operator_privk.pem"))), "ENCRYPTED")
 	bob.Node.Signal(syscall.SIGTERM)

@@ -14,6 +14,7 @@ import (
 	"concordat/ledger/cose"
 	"concordat/ledger/witness"
 	"concordat/node/client"
+	"concordat/node/client/profile"
 	"concordat/node/tools/follow"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
@@ -150,6 +151,29 @@ func TestAFollowerBeginsAgainAfterATheft(t *testing.T) {
 	for name, old := range stolen {
 		fixture.Equal(t, string(fixture.File(t, alice.Path(name))) == old, false, name)
 	}
+}
+
+// Without a certificate authority, the folder that is moved away has the trusted certificate.
+func TestAFollowerBeginsAgainWithoutAnAuthority(t *testing.T) {
+	t.Parallel()
+	alice := orgs.Found(t, orgs.By(orgs.New(t, "alice")...))[0]
+	alice.Run("concordat gov new remove_certificate_authority --vote").Exits(0)
+	alice.Follower.Kill()
+	keepOnly(t, alice, append(threeKeys, "node")...)
+	alice.LoseHome()
+	// A member of a service that was founded by hand gets its folder in this way.
+	alice.Run("concordat join https://" + alice.Address + " --yes").Exits(0)
+	settings := string(fixture.File(t, alice.Path(profile.FolderFile)))
+	fixture.Contains(t, settings, "follower/service_cert.pem")
+
+	fixture.Check(t, os.RemoveAll(alice.Path("follower")))
+	fixture.Check(t, os.RemoveAll(alice.Path("follower.key")))
+	fixture.Check(t, os.Mkdir(alice.Path("follower"), 0o755))
+	fixture.Write(t, alice.Path("follower/service_cert.pem"),
+		fixture.File(t, alice.Path("node/service_cert.pem")))
+	alice.StartFollower()
+	alice.Run("concordat gov follower-key").Exits(0)
+	waitSignsWith(t, alice, follow.SignsWithOwnKey)
 }
 
 // checkCommandsWithoutKey runs in a folder from which the member's keys were taken.

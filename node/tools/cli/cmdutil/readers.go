@@ -20,6 +20,7 @@ import (
 	"concordat/node/client/credential"
 	"concordat/node/client/profile"
 	"concordat/node/tools/followerkeys"
+	"concordat/node/tools/founding"
 )
 
 const readerFlag = "reader-key"
@@ -99,8 +100,13 @@ func (r *readerKeys) listUnlockedFiles() (names []string) {
 			names = append(names, followerkeys.FileOf(dir).Names()...)
 		}
 	}
-	if p.MemberCert != "" {
-		names = append(names, filepath.Join(filepath.Dir(p.MemberCert), "operator_privk.pem"))
+	if p.MemberCert == "" {
+		return names
+	}
+	// The first file may have a passphrase, which a node's copy never has.
+	exportedNode := filepath.Join(founding.ExportDir, founding.NodeDir)
+	for _, dir := range []string{".", founding.NodeDir, exportedNode} {
+		names = append(names, filepath.Join(filepath.Dir(p.MemberCert), dir, "operator_privk.pem"))
 	}
 	return names
 }

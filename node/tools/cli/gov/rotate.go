@@ -127,6 +127,11 @@ func (s *switchCommand) run(ctx context.Context) error {
 		return err
 	}
 	next.KeyReader = s.service.Credentials
+	if own.HasNode() { // the member may have left by the time of the deciding vote
+		if err := next.UnlockOperatorKey(); err != nil {
+			return err
+		}
+	}
 	if !s.unchecked {
 		if err := s.acknowledge(ctx, own, next); err != nil {
 			return err

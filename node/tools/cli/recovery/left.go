@@ -22,7 +22,7 @@ func (r *approval) listStepsLeft(ctx context.Context, n *contact) (steps []strin
 	}
 	if named, err := n.FollowerKey(ctx, r.member.ID); err == nil && named.Cert != "" {
 		if _, err := followerkeys.FileOf(p.Memory).Load(named.Cert); err != nil {
-			steps = append(steps, "concordat gov follower-key  # this folder lacks your follower's key, which it needs once your voting key is offline")
+			steps = append(steps, "concordat gov follower-key  # this folder lacks your follower's key, which it needs once your voting key is offline or has a passphrase")
 		}
 	}
 	if export := founding.ExportCommand("."); export != "" {
