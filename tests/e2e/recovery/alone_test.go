@@ -8,12 +8,14 @@ import (
 	"strings"
 	"testing"
 
+	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/snapshot"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 	"concordat/tests/fixture/ports"
+	"concordat/tests/service"
 )
 
 // Every ledger is lost, and one snapshot is left. Until the members' shares have proven it, the
@@ -27,14 +29,15 @@ func TestFromASnapshotAlone(t *testing.T) {
 	s.WriteValues(first, 5)
 	s.Pass(first, rekey)
 	s.WriteValues(first, 40)
+	service.Wait(t, "a snapshot after the rekey", func() bool { // it is written in the background
+		_, seqno := findNewestSnapshot(t, first)
+		return seqno >= s.Written()[5].ID.Seqno
+	})
 	first.Kill()
 	left := extractNewestSnapshot(t, first)
 	name, _ := snapshot.ParseName(filepath.Base(left))
 	s.ForgetWritesAfter(name.Seqno)
 	forgotten := s.Written()[0].ID
-	if len(s.Written()) < 6 {
-		t.Fatalf("%s is from before the rekey", left)
-	}
 
 	n := s.Recover(drill.NodeFiles{
 		Snapshots: filepath.Dir(left), Identity: append(pki.Host(t, "other", nil).PEM, s.Cert...),
@@ -111,15 +114,20 @@ func TestIntoANewFolder(t *testing.T) {
 // extractNewestSnapshot moves the newest snapshot of a dead node to a folder of its own.
 func extractNewestSnapshot(t *testing.T, n *drill.Node) (path string) {
 	t.Helper()
-	var found snapshot.Name
-	for _, at := range mustGlob(t, n.Dir, "snapshots", "*.committed") {
-		if name, _ := snapshot.ParseName(filepath.Base(at)); name.Seqno > found.Seqno {
-			found, path = name, at
-		}
-	}
+	path, _ = findNewestSnapshot(t, n)
 	to := filepath.Join(t.TempDir(), filepath.Base(path))
 	fixture.Check(t, os.Rename(path, to))
 	return to
+}
+
+func findNewestSnapshot(t *testing.T, n *drill.Node) (path string, seqno ledger.Seqno) {
+	pattern := filepath.Join(n.Dir, "snapshots", "*.committed")
+	for _, at := range fixture.Must(filepath.Glob(pattern))(t) {
+		if name, _ := snapshot.ParseName(filepath.Base(at)); name.Seqno > seqno {
+			path, seqno = at, name.Seqno
+		}
+	}
+	return path, seqno
 }
 
 // The forged snapshot has a receipt of the service, and shares of its own secret for the true
