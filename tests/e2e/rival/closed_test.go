@@ -59,7 +59,9 @@ func TestAClosedServiceAdmitsOnlyItsOwnKeys(t *testing.T) {
 	expect(alice, "dave", false)
 
 	// Each of an organisation's keys is enough for its commands.
-	files := []string{"follower_privk.pem", "operator_privk.pem", "member_privk.pem"}
+	files := []string{
+		"follower_privk.pem", "operator_privk.pem", "node/operator_privk.pem", "member_privk.pem",
+	}
 	for _, name := range files {
 		fixture.Check(t, os.Rename(carol.Path(name), carol.Path(name+".away")))
 	}
