@@ -94,7 +94,7 @@ var limits = map[string][]page.Limit{
 }
 
 // These processors have AVX-512, which onnxruntime can use, and this engine cannot. The names are
-// those of package machine.
+// those that machine.Describe returns.
 const (
 	xeon2GHz   = "Intel(R) Xeon(R) Processor @ 2.00GHz"
 	xeonAMX    = "Intel(R) Xeon(R) Processor"
