@@ -71,6 +71,13 @@ func TestAClosedServiceAdmitsOnlyItsOwnKeys(t *testing.T) {
 		carol.Run("concordat backup run backup").Exits(0)
 		fixture.Check(t, os.Remove(carol.Path(name)))
 	}
+	// `kubernetes export` moves the node's folder, and its copy of the operator's key with it.
+	fixture.Tree(t, carol.Path("kubernetes"), map[string]string{
+		"node/operator_privk.pem": string(fixture.File(t, carol.Path("node/operator_privk.pem.away"))),
+		"node/operator_cert.pem":  string(fixture.File(t, carol.Path("node/operator_cert.pem"))),
+	})
+	carol.Run("concordat backup run backup").Exits(0)
+	fixture.Check(t, os.RemoveAll(carol.Path("kubernetes")))
 	for _, name := range files {
 		fixture.Check(t, os.Rename(carol.Path(name+".away"), carol.Path(name)))
 	}
