@@ -3,7 +3,7 @@ SHELL      := /bin/bash
 GO         ?= go
 BIN        := bin/concordat
 STATICCHECK_VERSION := v0.8.2
-GOVULNCHECK_VERSION := v1.9.0
+GOVULNCHECK_VERSION := v1.11.0
 FUZZTIME   ?= 10s
 BASE       ?= origin/main
 SIZE       ?= small
@@ -81,7 +81,7 @@ help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sort | awk -F':.*## ' '{printf "  %-18s %s\n", $$1, $$2}'
 
 need-go:
-	@command -v $(GO) >/dev/null || { echo "make: Go 1.26 or newer is needed: install it from https://go.dev/dl and put it on PATH" >&2; exit 1; }
+	@command -v $(GO) >/dev/null || { echo "make: Go 1.27 or newer is needed: install it from https://go.dev/dl and put it on PATH" >&2; exit 1; }
 
 # One executable for all modules: its cache of results is valid for no other.
 need-staticcheck: need-go

@@ -59,7 +59,13 @@ func TestVerifiersOfEveryCurve(t *testing.T) {
 		k := newKey(t, curve)
 		v := warmVerifier(t, k)
 		fixture.Equal(t, v.ID(), k.ID(), "id")
-		for _, size := range []int{0, 1, 20, 32, 48, 64, 66, 100} {
+		// As numbers, an empty digest and a zero byte are the same.
+		overZero := fixture.Must(k.SignDigestDER(rand.Reader, []byte{0}))(t)
+		if sameDER(t, v, nil, overZero) ||
+			sameRaw(t, v, nil, fixture.Must(RawFromDER(curve, overZero))(t)) {
+			t.Errorf("%s: an empty digest is accepted", curve.Params().Name)
+		}
+		for _, size := range []int{1, 20, 32, 48, 64, 66, 100} {
 			digest := slices.Repeat([]byte{0xa5}, size)
 			der := fixture.Must(k.SignDigestDER(rand.Reader, digest))(t)
 			raw := fixture.Must(RawFromDER(curve, der))(t)

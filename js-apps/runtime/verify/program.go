@@ -40,7 +40,7 @@ type function struct {
 	argBytes int64
 }
 
-var errMalformed = errors.New("its table of functions cannot be read: build it with Go 1.26")
+var errMalformed = errors.New("its table of functions cannot be read: build it with Go 1.27")
 
 func openProgram(name string) (*program, error) {
 	f, err := os.Open(name)

@@ -175,7 +175,7 @@ func FuzzClientHello(f *testing.F) {
 	hello := make([]byte, 4096)
 	n := fixture.Must(s.Read(hello))(f)
 	c.Close()
-	if got := parseKeyShares(hello[:n]); !slices.Contains(got, tls.X25519) {
+	if got := parseKeyShares(hello[:n]); !slices.Contains(got, tls.X25519MLKEM768) {
 		f.Fatalf("key shares of a real ClientHello: %v", got)
 	}
 	f.Add(hello[:n])

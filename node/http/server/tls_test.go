@@ -59,6 +59,8 @@ func handshake(addr string, cfg *tls.Config) observedTLS {
 // Repeats the recorded handshakes, made by the same client library. With the hybrid group on, a
 // client that does not offer it sees no difference.
 func TestRecordedHandshakes(t *testing.T) {
+	// The recorded client sent a key share for X25519, where today's sends one for P-384.
+	t.Setenv("GODEBUG", "tlsdemote256ecc=0")
 	s, addr := serveOn(t, nodeInterface(), echo)
 	h2 := listenOn(t, s, &Interface{Name: "h2", Authority: AuthorityNode, HTTP2: true})
 	hybrid := listenOn(t, s, &Interface{Name: "hybrid", Authority: AuthorityNode, Hybrid: true})
@@ -118,9 +120,10 @@ func TestGroups(t *testing.T) {
 		curves []tls.CurveID
 		want   string
 	}{
-		// Go sends a share for its first group
-		{addr, []tls.CurveID{tls.CurveP256, tls.CurveP384, tls.CurveP521}, "CurveP256"},
-		{addr, []tls.CurveID{tls.X25519, tls.CurveP384}, "CurveP384"},
+		// Go sends a share for the first that it has of P-384, P-521, X25519 and P-256.
+		{addr, []tls.CurveID{tls.CurveP256, tls.CurveP384, tls.CurveP521}, "CurveP384"},
+		{addr, []tls.CurveID{tls.X25519, tls.CurveP256}, "CurveP256"},
+		{addr, nil, "CurveP384"},
 		{hybrid, nil, "X25519MLKEM768"},
 		{hybrid, []tls.CurveID{tls.CurveP384}, "CurveP384"},
 	} {

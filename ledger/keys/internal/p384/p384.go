@@ -79,10 +79,10 @@ func precomputeMultiples(q *nistec.P384Point) *Table {
 }
 
 // Verify checks a signature, as in FIPS 186-5 section 6.4.2. r and s are big-endian numbers. Of the
-// digest only the leftmost 48 bytes count.
+// digest only the leftmost 48 bytes count. An empty digest is refused, as by crypto/ecdsa.
 func (t *Table) Verify(digest, r, s []byte) bool {
 	rn, ok := parseScalar(r)
-	if !ok {
+	if !ok || len(digest) == 0 {
 		return false
 	}
 	sn, ok := parseScalar(s)

@@ -1,6 +1,6 @@
 module concordat/tests/bench/peers/cometbft
 
-go 1.26.3
+go 1.27.0
 
 tool github.com/cometbft/cometbft/cmd/cometbft
 

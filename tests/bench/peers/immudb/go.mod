@@ -1,6 +1,6 @@
 module concordat/tests/bench/peers/immudb
 
-go 1.26.3
+go 1.27.0
 
 tool github.com/codenotary/immudb/cmd/immudb
 

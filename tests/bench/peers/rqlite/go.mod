@@ -1,6 +1,6 @@
 module concordat/tests/bench/peers/rqlite
 
-go 1.26.3
+go 1.27.0
 
 tool github.com/rqlite/rqlite/v8/cmd/rqlited
 

@@ -1,6 +1,6 @@
 module concordat/tests/bench/peers/tessera
 
-go 1.26.3
+go 1.27.0
 
 require (
 	github.com/transparency-dev/tessera v1.0.4
