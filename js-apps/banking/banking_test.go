@@ -79,7 +79,7 @@ func TestUnits(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "banking.test.mjs")
 	build := exec.Command(npmTool(t, "esbuild"),
 		"test/banking.test.ts", "--bundle", "--format=esm", "--platform=node",
-		"--target=node20", "--outfile="+out)
+		"--target=node26", "--outfile="+out)
 	if text, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, text)
 	}

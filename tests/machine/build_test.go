@@ -118,7 +118,7 @@ func TestTheLaunchDigestIsThatOfSevSnpMeasure(t *testing.T) {
 	dir, m := vmImage(t, image.SNP)
 	const venv = ".cache/sev-snp-measure"
 	buildOutput(t, fixture.Root(t), "bash", "-ec",
-		". tests/run/common; python_env "+venv+" 10 --no-deps sev-snp-measure==0.0.13")
+		". tests/run/common; python_env "+venv+" --no-deps sev-snp-measure==0.0.13")
 	tool := filepath.Join(fixture.Root(t), venv, "bin/sev-snp-measure")
 	if _, err := os.Stat(tool); err != nil {
 		fixture.Missing(t, "sev-snp-measure")

@@ -172,7 +172,7 @@ type Steps struct {
 // Steps returns what to do next. program is the name of concordat's executable.
 func (a App) Steps(program string) Steps {
 	enter := "cd " + a.Name
-	s := Steps{Needs: "Node.js 18 or newer"}
+	s := Steps{Needs: "Node.js 26 or newer"}
 	switch a.Language {
 	case JavaScript:
 		s.Needs += ", for the types only"
@@ -180,7 +180,7 @@ func (a App) Steps(program string) Steps {
 	case TypeScript:
 		s.Run = []string{enter, "npm install", "npm test", program + " dev ."}
 	case Go:
-		program, s.Needs = "bin/"+a.Name, "Go 1.26 or newer"
+		program, s.Needs = "bin/"+a.Name, "Go 1.27 or newer"
 		s.Run = []string{
 			enter, "go get", "go test -trimpath", "go build -trimpath -o " + program, program + " dev",
 		}

@@ -59,7 +59,7 @@ var checkers = []struct {
 	check       func(t *testing.T, root string, files []string) string
 }{
 	{"ruff", python, false, command("python/bin/ruff", "check", "--isolated", "--no-cache",
-		"--config", `per-file-target-version = {"`+pythonLibrary+`**" = "py310"}`)},
+		"--config", `per-file-target-version = {"`+pythonLibrary+`**" = "py314"}`)},
 	{"mypy", python, true, mypy},
 	{"shellcheck", shell, false, command("shellcheck", "--external-sources")},
 	{"eslint", javaScript, false, eslint},

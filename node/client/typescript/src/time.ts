@@ -31,7 +31,6 @@ export async function withTimeout<T>(
   parents: (AbortSignal | undefined)[],
   task: (signal: AbortSignal, restart: (ms: number) => void) => Promise<T>,
 ): Promise<T> {
-  // In Node.js 20 the garbage collector can take the timeout out of an AbortSignal.any.
   const controller = new AbortController();
   const expire = () => controller.abort(new DOMException("the time is over", "TimeoutError"));
   let timer: ReturnType<typeof setTimeout> | undefined;

@@ -17,7 +17,7 @@ async function relayTo(t: TestContext, url: string) {
   const server = createServer({ noDelay: true }, (near) => {
     const far = dial({ port: Number(new URL(url).port), host: "127.0.0.1", noDelay: true });
     sockets.push(...[near, far].map((socket) => socket.on("error", () => {})));
-    near.on("data", (chunk) => chunks.push(chunk));
+    near.on("data", (chunk: Buffer) => chunks.push(chunk));
     near.pipe(far).pipe(near);
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
