@@ -7,7 +7,6 @@ import (
 	"math"
 	"strings"
 	"testing"
-	"unicode"
 
 	"concordat/js-apps/onnx/onnxtest"
 	"concordat/js-apps/onnx/tensor"
@@ -215,7 +214,10 @@ func TestATokenizerStopsWithinOneSearch(t *testing.T) {
 	fixture.Fails(t, err, context.Canceled)
 }
 
-// Other tables would change the case of some letters, and so the bits of concordat-onnx/2.
-func TestTextFollowsTheSpecifiedUnicode(t *testing.T) {
-	fixture.Equal(t, unicode.Version, "15.0.0")
+// Unicode 16.0 has added the capital letter U+A7CB. If it counted as a letter, the bits of
+// concordat-onnx/2 would change.
+func TestATokenizerFollowsTheSpecifiedUnicode(t *testing.T) {
+	m := fixture.Must(loadWith(t, Version, tokenizerFile(`\pL+`)))(t)
+	out := fixture.Must(m.Run(t.Context(), tensors{"x": tensor.Vector("a\ua7cbb")}, Options{}))(t)
+	fixture.SlicesEqual(t, tensor.Data[string](out["y"]), []string{"a", "b"})
 }

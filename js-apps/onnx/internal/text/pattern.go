@@ -43,9 +43,13 @@ func compilePattern(n *op.Node, expression string) (*pattern, error) {
 	if err := n.Reserve(instructionSize*int64(p.size) + classBytes(tree)); err != nil {
 		return nil, err
 	}
+	pinned := pinClasses(expression)
+	if err := n.Reserve(2 * int64(len(pinned))); err != nil { // each program keeps its source
+		return nil, err
+	}
 	var err1, err2 error
-	p.first, err1 = regexp.Compile(expression)
-	p.later, err2 = regexp.Compile("(?s:.)(?:" + expression + ")")
+	p.first, err1 = regexp.Compile(pinned)
+	p.later, err2 = regexp.Compile("(?s:.)(?:" + pinned + ")")
 	if cmp.Or(err1, err2) != nil {
 		return nil, fmt.Errorf("the expression %.64q is not supported", expression)
 	}

@@ -37,7 +37,7 @@ const entrySize = 64
 func keepCase(s string) string { return s }
 
 var caseChanges = map[string]func(string) string{
-	"NONE": keepCase, "LOWER": strings.ToLower, "UPPER": strings.ToUpper,
+	"NONE": keepCase, "LOWER": toLower, "UPPER": toUpper,
 }
 
 // stringNormalizer drops stop words, and changes the case of the other strings.
@@ -59,7 +59,7 @@ func buildNormalizer(n *op.Node) (op.Func, error) {
 		return nil, fmt.Errorf("the locale %.64q has its own rules for case: not supported", locale)
 	}
 	if !n.Bool("is_case_sensitive", false) {
-		z.fold = strings.ToLower
+		z.fold = toLower
 	}
 	for _, word := range n.Texts("stopwords") {
 		if err := n.Reserve(entrySize + changedSize(word)); err != nil {
