@@ -16,7 +16,7 @@ import (
 // maySkip are the files and folders whose skips are right without a flag.
 var maySkip = []string{
 	"tests/fixture/skip.go",
-	"node/deploy",                               // tests/run/deploy fails if one of them skips
+	"node/deploy", // tests/run/deploy fails if one of them skips
 	"js-apps/runtime/image/watch_linux_test.go", // a test of code that older kernels never run
 }
 

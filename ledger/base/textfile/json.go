@@ -22,6 +22,9 @@ func DecodeJSON(b []byte) ([]byte, error) {
 		return text, err
 	}
 	at := min(max(int(syntax.Offset)-1, 0), len(text))
+	for at > 0 && at < len(text) && !utf8.RuneStart(text[at]) {
+		at--
+	}
 	if strings.HasPrefix(syntax.Error(), "unexpected end") {
 		at = len(bytes.TrimRight(text, jsonWhitespace))
 	}
@@ -44,7 +47,8 @@ func ReadJSON(name string, limit int) ([]byte, error) {
 // jsonWhitespace has the characters that may be between the tokens of JSON.
 const jsonWhitespace = " \t\r\n"
 
-// diagnoseSyntaxError returns the offset of a common mistake, and a description.
+// diagnoseSyntaxError returns the offset of a common mistake, and a description. It knows the
+// messages of Go 1.27, and those of Go 1.26, with which EGo builds.
 func diagnoseSyntaxError(text []byte, at int, syntax error) (int, string) {
 	before := bytes.TrimRight(text[:at], jsonWhitespace)
 	message := syntax.Error()
@@ -53,10 +57,10 @@ func diagnoseSyntaxError(text []byte, at int, syntax error) (int, string) {
 		return at, "it is empty"
 	case len(bytes.TrimLeft(rest, jsonWhitespace)) == 0:
 		return at, "it ends too early: a brace, a bracket or a quotation mark is not closed, or the rest is missing"
-	case strings.Contains(message, "in string literal"):
-		return at, `a text has a line end or a tab in it: write \n or \t instead`
-	case strings.Contains(message, "in string escape code"), strings.Contains(message, `in \u`):
+	case strings.Contains(message, " escape"):
 		return at, `a backslash stands alone: write \\ for one`
+	case strings.Contains(message, " in string"):
+		return at, `a text has a line end or a tab in it: write \n or \t instead`
 	case strings.Contains(message, "after top-level value"):
 		return at, "it goes on after its closing brace or bracket"
 	case bytes.HasSuffix(before, []byte(",")) && (rest[0] == '}' || rest[0] == ']'):

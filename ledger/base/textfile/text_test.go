@@ -98,6 +98,7 @@ func TestJSONNamesPlaceAndCause(t *testing.T) {
 		`{"a" = 1}`:                     "column 6: write :",
 		`{"a": "C:\data"}`:              `column 11: a backslash stands alone: write \\ for one`,
 		"{\"cert\": \"-----BEGIN\nM\"}": `line 1, column 21: a text has a line end or a tab in it: write \n`,
+		`{"a": "C:\users"}`:             `a backslash stands alone`,
 		`{} {}`:                         "column 4: it goes on after its closing brace",
 		"<!DOCTYPE html>":               "column 1: it is a web page or XML",
 		`{"a": x}`:                      "column 7: invalid character 'x'",

@@ -22,15 +22,25 @@ func fakeProgram(compiler, setting string, segment elf.ProgType) []byte {
 		info = append(binary.AppendUvarint(info, uint64(len(s))), s...)
 	}
 	header := elf.Header64{Type: uint16(elf.ET_EXEC), Machine: uint16(elf.EM_X86_64), Version: 1,
-		Phoff: 64, Ehsize: 64, Phentsize: 56, Phnum: 2}
+		Phoff: 64, Ehsize: 64, Phentsize: 56, Phnum: 2,
+		Shoff: 176, Shentsize: 64, Shnum: 3, Shstrndx: 2}
+	const names = "\x00.go.buildinfo\x00"
+	size := uint64(len(info))
 	copy(header.Ident[:], "\x7fELF\x02\x01\x01")
 	b, _ := binary.Append(nil, le, header)
 	b, _ = binary.Append(b, le, []elf.Prog64{{Type: uint32(segment), Filesz: 1}, {
-		Type: uint32(elf.PT_LOAD), Flags: uint32(elf.PF_R | elf.PF_W), Off: 176, Vaddr: 176,
-		Filesz: uint64(len(info)), Memsz: uint64(len(info)),
+		Type: uint32(elf.PT_LOAD), Flags: uint32(elf.PF_R | elf.PF_W), Off: fakeInfoAt, Vaddr: fakeInfoAt,
+		Filesz: size, Memsz: size,
 	}})
-	return append(b, info...)
+	b, _ = binary.Append(b, le, []elf.Section64{
+		{}, {Name: 1, Type: uint32(elf.SHT_PROGBITS), Addr: fakeInfoAt, Off: fakeInfoAt, Size: size},
+		{Type: uint32(elf.SHT_STRTAB), Off: fakeInfoAt + size, Size: uint64(len(names))},
+	})
+	return slices.Concat(b, info, []byte(names))
 }
+
+// fakeInfoAt is the offset of a fakeProgram's build information: after the headers.
+const fakeInfoAt = 176 + 3*64
 
 const fakeOptional = 0x40 - atSignature
 
@@ -121,7 +131,7 @@ func TestBadInputsAreRefused(t *testing.T) {
 		{"not one for Linux", func(in *Inputs) { in.Program = []byte("#!/bin/sh") }},
 		{"not one for Linux", func(in *Inputs) { in.Program[18] = byte(elf.EM_AARCH64) }},
 		{"needs libraries", func(in *Inputs) { in.Program = fakeProgram("go1", "a=b", elf.PT_INTERP) }},
-		{"not written in Go", func(in *Inputs) { in.Program[177] = 0 }},
+		{"not written in Go", func(in *Inputs) { in.Program[fakeInfoAt+1] = 0 }},
 		{"not an OVMF", func(in *Inputs) { in.Firmware = in.Firmware[1:] }},
 		{"not an OVMF", func(in *Inputs) { in.Firmware[15] = 0xff }},
 		{"not an OVMF", firmware(func(l *layout) { l.regions[0].size = 1 << 31 })},

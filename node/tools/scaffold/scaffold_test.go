@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -65,7 +66,7 @@ func TestVersionsAreExact(t *testing.T) {
 		}
 	}
 	goLine := func(dir string) string {
-		return strings.Split(string(fixture.File(t, dir, "go.mod")), "\n")[2]
+		return string(regexp.MustCompile(`(?m)^go .*`).FindSubmatch(fixture.File(t, dir, "go.mod"))[0])
 	}
 	fixture.Equal(t, goLine(filepath.Join(dir, "go")), goLine(fixture.Root(t)))
 }

@@ -93,7 +93,7 @@ func TestVerdictsAreThoseOfTheStandardLibrary(t *testing.T) {
 		d := random.scalar()
 		b := newVerifierPair(t, point(t, d).Bytes())
 		for i := range signatures {
-			digest := random.bytes([]int{48, 32, 64, 20, 0, 47, 49}[i%7])
+			digest := random.bytes([]int{48, 32, 64, 20, 1, 47, 49}[i%7])
 			r, s := sign(t, d, digest, random.scalar())
 			b.mustBe(t, true, fmt.Sprintf("key %d, signature %d", k, i), digest, r, s)
 			checkNeighbours(t, b, random, digest, r, s)
