@@ -6,7 +6,8 @@ import { copyFileSync, cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { after, test } from "node:test";
-import ts from "typescript";
+import { isExpressionStatement } from "typescript/ast";
+import * as ts from "typescript/sync";
 
 const concordat = process.env.CONCORDAT ?? "concordat";
 const parent = mkdtempSync(join(tmpdir(), "template-"));
@@ -26,14 +27,10 @@ function runTests(cwd) {
   return JSON.parse(run.stdout).tests;
 }
 
-/** Checks the types of an app, as tsc does. @param {string} dir */
+/** Checks the types of an app. @param {string} dir */
 function compile(dir) {
-  const { config } = ts.readConfigFile(join(dir, "tsconfig.json"), ts.sys.readFile);
-  const { fileNames, options } = ts.parseJsonConfigFileContent(config, ts.sys, dir);
-  const program = ts.createProgram(fileNames, options);
-  const errors = ts.formatDiagnostics(ts.getPreEmitDiagnostics(program), ts.createCompilerHost({}));
-  assert.equal(errors, "");
-  return program;
+  const run = spawnSync("node_modules/.bin/tsc", { cwd: dir, encoding: "utf8" });
+  assert.deepEqual([run.stdout, run.stderr, run.status], ["", "", 0]);
 }
 
 /** Values that no global leads to, and uses that the editor must refuse. */
@@ -65,10 +62,11 @@ export {};`;
 /** @param {string} dir @returns {Declared[]} */
 function listDeclared(dir) {
   writeFileSync(join(dir, "test/probe.ts"), probe);
-  const program = compile(dir);
-  const checker = program.getTypeChecker();
+  compile(dir);
+  using api = new ts.API({ cwd: dir });
+  const [{ program, checker }] = api.createSnapshot({ openProjects: ["tsconfig.json"] }).getProjects();
   // Unlike the type of globalThis, the scope has constants and classes too.
-  const script = /** @type {ts.Node} */ (program.getSourceFile(join(dir, "types/web.d.ts")));
+  const script = /** @type {import("typescript/ast").Node} */ (program.getSourceFile(join(dir, "types/web.d.ts")));
   const globals = checker.getSymbolsInScope(script, ts.SymbolFlags.Value);
   /** @type {Declared[]} */
   const list = [];
@@ -85,12 +83,12 @@ function listDeclared(dir) {
       const isObject = inner.flags & (ts.TypeFlags.Object | ts.TypeFlags.Intersection);
       const isLeaf = path.endsWith("prototype") || symbol.name === "globalThis";
       if (!isObject || isLeaf || checker.isArrayType(inner)) continue;
-      const file = symbol.valueDeclaration?.getSourceFile().fileName ?? "";
+      const file = symbol.valueDeclaration?.path ?? "";
       visit(`${path}.${symbol.name}`, inner, ours && !file.includes("node_modules"));
     }
   };
   const statements = program.getSourceFile(join(dir, "test/probe.ts"))?.statements ?? [];
-  for (const { expression } of [...statements].filter(ts.isExpressionStatement)) {
+  for (const { expression } of [...statements].filter(isExpressionStatement)) {
     visit(expression.getText(), checker.getTypeAtLocation(expression), true);
   }
   return list;

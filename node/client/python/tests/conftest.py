@@ -32,7 +32,7 @@ def write_identity(path: Path) -> Path:
     """Write a self-signed certificate for loopback and its key into one file."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name.from_rfc4514_string(f"CN={path.stem}")
-    now, day = datetime.datetime.now(datetime.timezone.utc), datetime.timedelta(days=1)
+    now, day = datetime.datetime.now(datetime.UTC), datetime.timedelta(days=1)
     loopback = x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address("127.0.0.1"))])
     builder = x509.CertificateBuilder(name, name, key.public_key(), 1, now - day, now + day)
     cert = builder.add_extension(loopback, critical=False).sign(key, hashes.SHA256())
@@ -44,7 +44,7 @@ def write_identity(path: Path) -> Path:
 
 
 class Handler(BaseHTTPRequestHandler):
-    server: "Node"
+    server: Node
 
     def do_POST(self) -> None:
         step = self.server.step
@@ -94,7 +94,7 @@ class Node(TCPServer):
 class KeepAliveHandler(BaseHTTPRequestHandler):
     """Answers with the path and the client's port. Paths with `hold` wait for `release`."""
 
-    server: "Server"
+    server: Server
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
 

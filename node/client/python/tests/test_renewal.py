@@ -15,7 +15,7 @@ from conftest import write_identity
 
 
 class Handler(BaseHTTPRequestHandler):
-    server: "Node"
+    server: Node
     protocol_version = "HTTP/1.1"
 
     def do_OPTIONS(self) -> None:

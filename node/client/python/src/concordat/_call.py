@@ -196,7 +196,7 @@ class Call:
         location = result.headers.get("location", "")
         try:
             url = self._url().join(location)
-        except (httpx.InvalidURL, ValueError):
+        except httpx.InvalidURL, ValueError:
             return None
         return url if location and is_https(url) else None
 
@@ -260,5 +260,5 @@ def _read_causes(result: Result) -> list[str]:
     try:
         details = result.json()["error"]["details"] if result.status == 401 else []
         return [f"{detail['message']!r:.400}" for detail in details[:8]]
-    except (LookupError, TypeError):
+    except LookupError, TypeError:
         return []

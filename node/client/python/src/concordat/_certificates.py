@@ -119,7 +119,7 @@ def verify_issued(cert: x509.Certificate, issuer: x509.Certificate) -> None:
     require(may_issue, "a certificate has an issuer that is no service")
     try:
         cert.verify_directly_issued_by(issuer)
-    except (InvalidSignature, ValueError):
+    except InvalidSignature, ValueError:
         raise VerificationError("the trusted certificate does not endorse the signer") from None
 
 

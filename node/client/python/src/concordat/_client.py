@@ -1,13 +1,11 @@
 """The two shells around `Run`."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import math
 import ssl
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
-from typing import TYPE_CHECKING, Generic, TypedDict, TypeVar
+from typing import Self, TypedDict, Unpack
 
 from ._attempt import Deadline
 from ._call import Call
@@ -20,12 +18,7 @@ from ._result import Event, Page, Result, parse_page
 from ._run import Feed, OnError, Run, jitter
 from ._session import Headers, Session, authorize
 
-if TYPE_CHECKING:
-    from typing_extensions import Self, Unpack
-
 _LOADING_DELAY_SECONDS = 0.5
-
-_Pool = TypeVar("_Pool", SyncPool, AsyncPool)
 
 
 class _Options(TypedDict, total=False):
@@ -35,8 +28,8 @@ class _Options(TypedDict, total=False):
     ssl_context: ssl.SSLContext | None
 
 
-class _BaseClient(Generic[_Pool]):
-    _new_pool: Callable[[Session, int], _Pool]
+class _BaseClient[Pool: (SyncPool, AsyncPool)]:
+    _new_pool: Callable[[Session, int], Pool]
 
     def __init__(
         self,
@@ -61,7 +54,7 @@ class _BaseClient(Generic[_Pool]):
         self._session = Session(urls, ca, credential, proxy, ssl_context)
         self._timeout, self._max_connections = timeout, max_connections
         self._is_closed = False
-        self._pools: dict[tuple[object, asyncio.AbstractEventLoop | None], _Pool] = {}
+        self._pools: dict[tuple[object, asyncio.AbstractEventLoop | None], Pool] = {}
 
     @classmethod
     def from_profile(
@@ -73,7 +66,7 @@ class _BaseClient(Generic[_Pool]):
         """Take addresses and trust from a profile, by default the one that commands use."""
         return cls(*read_profile(name), credential, **options)
 
-    def _pool(self, loop: asyncio.AbstractEventLoop | None = None) -> _Pool:
+    def _pool(self, loop: asyncio.AbstractEventLoop | None = None) -> Pool:
         """Return the pool of this process and loop. A lock here could be inherited while held."""
         process = this_process()
         if pool := self._pools.get((process, loop)):

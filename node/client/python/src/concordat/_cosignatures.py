@@ -73,7 +73,7 @@ class Statement:
             if not isinstance(key, ec.EllipticCurvePublicKey):
                 return False
             cose.verify_raw(key, self.message(), signature)
-        except (InvalidSignature, UnsupportedAlgorithm, ValueError, KeyError):
+        except InvalidSignature, UnsupportedAlgorithm, ValueError, KeyError:
             return False
         return True
 
@@ -148,7 +148,7 @@ class Anchors:
             from cryptography.hazmat.primitives.asymmetric.mldsa import MLDSA65PublicKey
 
             key = serialization.load_pem_public_key(self._mldsa_pem)
-        except (ImportError, UnsupportedAlgorithm):
+        except ImportError, UnsupportedAlgorithm:
             raise VerificationError(
                 "this version of cryptography lacks ML-DSA: update it"
             ) from None

@@ -15,7 +15,7 @@ from collections import OrderedDict, defaultdict, deque
 from collections.abc import Iterator
 from contextlib import aclosing, closing, contextmanager, suppress
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import httpx
 
@@ -28,8 +28,6 @@ from ._writer import AsyncWriter, SyncWriter
 _IDLE_TIMEOUT_SECONDS = 5.0
 _REQUEST_WRITTEN = "http11.send_request_body.complete"
 _LIMITS = httpx.Limits(max_connections=1, keepalive_expiry=_IDLE_TIMEOUT_SECONDS)
-
-_Transport = TypeVar("_Transport", httpx.HTTPTransport, httpx.AsyncHTTPTransport)
 
 _Route = tuple[bytes, ssl.SSLContext]
 """A node's address, and the context with the certificate that a connection has presented."""
@@ -52,24 +50,24 @@ def this_process() -> tuple[int, int]:
 
 
 @dataclass(eq=False)
-class _Connection(Generic[_Transport]):
-    transport: _Transport
+class _Connection[Transport: (httpx.HTTPTransport, httpx.AsyncHTTPTransport)]:
+    transport: Transport
     route: _Route
     stream: Any = None  # httpcore's, once it has connected
     writer: Any = None  # of the innermost TLS stream
     idle_since: float = 0
 
 
-class _Pool(Generic[_Transport]):
-    def __init__(self, session: Session, kind: type[_Transport]) -> None:
+class _Pool[Transport: (httpx.HTTPTransport, httpx.AsyncHTTPTransport)]:
+    def __init__(self, session: Session, kind: type[Transport]) -> None:
         self.is_closed = False
         self._identities, self._proxy = session.identities, session.proxy
-        self._kind: type[_Transport] = kind
+        self._kind: type[Transport] = kind
         self._lock = threading.RLock()  # the handler of a signal may call `close`
-        self._busy: set[_Connection[_Transport]] = set()
-        self._idle: dict[_Route, deque[_Connection[_Transport]]] = defaultdict(deque)
+        self._busy: set[_Connection[Transport]] = set()
+        self._idle: dict[_Route, deque[_Connection[Transport]]] = defaultdict(deque)
 
-    def _take(self, attempt: Attempt, tls: ssl.SSLContext) -> _Connection[_Transport]:
+    def _take(self, attempt: Attempt, tls: ssl.SSLContext) -> _Connection[Transport]:
         attempt.call.identity = tls
         route = attempt.request.url.netloc, tls
         with self._lock:
@@ -81,7 +79,7 @@ class _Pool(Generic[_Transport]):
             self._busy.add(connection)
         return connection
 
-    def _put(self, connection: _Connection[_Transport], outcome: Result | Failure | None) -> bool:
+    def _put(self, connection: _Connection[Transport], outcome: Result | Failure | None) -> bool:
         """Keep a connection for the next request, if its last one ended with its own response."""
         with self._lock:
             self._busy.discard(connection)
@@ -91,7 +89,7 @@ class _Pool(Generic[_Transport]):
             self._idle[connection.route].append(connection)
             return True
 
-    def _pop_expired(self) -> _Connection[_Transport] | None:
+    def _pop_expired(self) -> _Connection[Transport] | None:
         oldest = time.monotonic() - _IDLE_TIMEOUT_SECONDS
         with self._lock:
             for route, idle in list(self._idle.items()):

@@ -54,7 +54,7 @@ def _read_json(path: Path) -> Any:
     with path.open("rb") as file:
         try:
             return json.loads(file.read(_MAX_FILE_BYTES))
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return None
 
 

@@ -71,7 +71,7 @@ class Result:
         try:
             file = decode_base64url(self.headers["x-concordat-receipt"])
             claims = decode_base64url(self.headers.get("x-concordat-proof", ""))
-        except (KeyError, ValueError):
+        except KeyError, ValueError:
             return None
         if claims:
             request = _without_signature(self.request_body, claims)
