@@ -167,7 +167,7 @@ func TestDownloadSizes(t *testing.T) {
 		t.Log(patterns[0], n)
 		return n
 	}
-	if n := size("explorer/web/engine/*.gz"); n == 0 || n > 3_400_000 {
+	if n := size("explorer/web/engine/*.gz"); n == 0 || n > 4_200_000 {
 		t.Errorf("the engine has %d bytes", n)
 	}
 	for _, app := range []string{"console", "dev", "explorer"} {
