@@ -1,5 +1,7 @@
 package share
 
+//lint:file-ignore SA1019 Ristretto255 and Feldman's commitments are a released format.
+
 import (
 	"crypto/hkdf"
 	"crypto/sha256"

@@ -113,6 +113,8 @@ func tsc(t *testing.T, root string, files []string) string {
 			"paths": map[string]any{
 				"*":                 []string{modules + "/*"},
 				"concordat/*":       []string{modules + "/concordat/dist/src/*"},
+				"typescript/ast":    []string{modules + "/typescript/dist/ast/index.d.ts"},
+				"typescript/sync":   []string{modules + "/typescript/dist/api/sync/api.d.ts"},
 				"concordat:harness": []string{own + "/node/tools/testrun/js/harness.js"},
 			},
 		},

@@ -16,7 +16,7 @@ var (
 	nodeSeed   = flag.Int("node-seed", 1, "the seed of those inputs")
 )
 
-// nodeDigest is the SHA-256 of what generate(1, 200) returns in Node.js 20.20.2.
+// nodeDigest is the SHA-256 of what generate(1, 200) returns in Node.js 26.15.1.
 const nodeDigest = "3ba2ff44dbbbccc24bb9be33d211512718365c9662e13be9a9a5914b5a1924b8"
 
 // datesDigest is the same for dates.mjs.
