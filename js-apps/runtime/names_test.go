@@ -1,6 +1,8 @@
 package runtime
 
 import (
+	"bytes"
+	"crypto/rand"
 	"fmt"
 	"strings"
 	"testing"
@@ -90,7 +92,17 @@ func parseBothWays(t *testing.T, text string, check func(i *Isolate, v Value, th
 }
 
 // The rewritten engine spreads such names over its buckets. The plain one refuses them.
-func TestCollidingNames(t *testing.T) {
+func TestCollidingNames(t *testing.T) { checkCollidingNames(t) }
+
+// Some keys mix little, and that of zeros does not mix at all. An isolate may draw any of them.
+func TestCollidingNamesUnderTheWeakestKey(t *testing.T) {
+	random := rand.Reader
+	defer func() { rand.Reader = random }()
+	rand.Reader = bytes.NewReader(make([]byte, 1<<20))
+	checkCollidingNames(t)
+}
+
+func checkCollidingNames(t *testing.T) {
 	for name, text := range collidingTexts() {
 		parseBothWays(t, text, func(i *Isolate, v Value, thrown string) {
 			switch {

@@ -13,11 +13,13 @@ import (
 // hash in the compiler of regular expressions does order its output, and is left alone.
 
 // hashAdditions is appended to the engine. own_mix folds a product of 128 bits, as wyhash does.
+// Under about one key in a thousand, the low bits of that repeat for numbers at equal distances. So
+// it is multiplied again, and the hash is the upper half.
 // Atoms are small consecutive numbers unless they are array indices, and the first need no hash.
 const hashAdditions = `
 func own_mix64(tls *libc.TLS, x uint64) uint32 {
 	high, low := own_bits.Mul64(x^` + state + `.Key0, ` + state + `.Key1)
-	return uint32(high ^ low)
+	return uint32((high ^ low) * 0x9e3779b97f4a7c15 >> 32)
 }
 
 func own_mix(tls *libc.TLS, h, x uint32) uint32 {
