@@ -29,8 +29,8 @@ func fakeProgram(compiler, setting string, segment elf.ProgType) []byte {
 	copy(header.Ident[:], "\x7fELF\x02\x01\x01")
 	b, _ := binary.Append(nil, le, header)
 	b, _ = binary.Append(b, le, []elf.Prog64{{Type: uint32(segment), Filesz: 1}, {
-		Type: uint32(elf.PT_LOAD), Flags: uint32(elf.PF_R | elf.PF_W), Off: fakeInfoAt, Vaddr: fakeInfoAt,
-		Filesz: size, Memsz: size,
+		Type: uint32(elf.PT_LOAD), Flags: uint32(elf.PF_R | elf.PF_W),
+		Off: fakeInfoAt, Vaddr: fakeInfoAt, Filesz: size, Memsz: size,
 	}})
 	b, _ = binary.Append(b, le, []elf.Section64{
 		{}, {Name: 1, Type: uint32(elf.SHT_PROGBITS), Addr: fakeInfoAt, Off: fakeInfoAt, Size: size},

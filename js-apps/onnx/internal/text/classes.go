@@ -120,7 +120,8 @@ func pinAtom(atom string, ignoresCase bool) string {
 // noCharacter is a class that matches nothing.
 const noCharacter = `\P{Any}`
 
-// splitProperties returns an atom with an empty class in place of each property, and the properties.
+// splitProperties returns an atom with an empty class in place of each property such as \pL. It
+// also returns those properties.
 func splitProperties(atom string) (explicit, properties string) {
 	explicit = escapeInClass.ReplaceAllStringFunc(atom, func(escape string) string {
 		if escape[1] != 'p' && escape[1] != 'P' {
@@ -150,8 +151,10 @@ func parseAtom(atom string, flags syntax.Flags) runeSet {
 		}
 	case syntax.OpLiteral:
 		letters := []rune{tree.Rune[0]}
-		for r := unicode.SimpleFold(letters[0]); tree.Flags&syntax.FoldCase != 0 && r != letters[0]; {
-			letters, r = append(letters, r), unicode.SimpleFold(r)
+		if tree.Flags&syntax.FoldCase != 0 {
+			for r := unicode.SimpleFold(letters[0]); r != letters[0]; r = unicode.SimpleFold(r) {
+				letters = append(letters, r)
+			}
 		}
 		for _, r := range letters {
 			edges = append(edges, r, r+1)

@@ -93,7 +93,8 @@ func TestFlagsEndWithTheirGroup(t *testing.T) {
 func FuzzPinClasses(f *testing.F) {
 	f.Add(`(?i)[^]\pLɤ[:alpha:]]+\Qɤ\E(?P<n>\633|\P{Lu})`)
 	f.Fuzz(func(t *testing.T, expression string) {
-		if _, err := syntax.Parse(expression, syntax.Perl); err != nil || len(expression) > maxPattern {
+		_, err := syntax.Parse(expression, syntax.Perl)
+		if err != nil || len(expression) > maxPattern {
 			return
 		}
 		if _, err := syntax.Parse(pinClasses(expression), syntax.Perl); err != nil {
