@@ -1,8 +1,6 @@
 module concordat
 
-// Concordat is built and tested with Go 1.27. This line stays at 1.26, because EGo builds the node
-// for SGX with its own Go 1.26.1. go vet refuses what that version lacks.
-go 1.26.0
+go 1.27.0
 
 // Some npm packages have Go files, which ./... would match.
 ignore node_modules

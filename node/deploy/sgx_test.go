@@ -25,7 +25,7 @@ engine=$(cd "$0/../.." && ENGINE=masked js-apps/runtime/engineflags)
 go build -C "$0/../.." "$engine" -o "$PWD/ego/share/ego-enclave" ./tests/engine
 cat > ego/bin/ego <<'SH'
 #!/bin/sh
-echo INFO EGo version=1.9.0 >&2
+echo INFO EGo version=1.11.1 >&2
 SH
 cat > ego/bin/ego-go <<SH
 #!/bin/sh

@@ -1,6 +1,7 @@
 package lint
 
 import (
+	goversion "go/version"
 	"os/exec"
 	"regexp"
 	"strings"
@@ -37,6 +38,16 @@ func TestAllPartsHaveOneVersion(t *testing.T) {
 	packages.Dir = fixture.Root(t)
 	fixture.Equal(t, string(fixture.Must(packages.Output())(t)),
 		version+" "+strings.Replace(version, "-", "~", 1)+"\n")
+}
+
+// EGo builds the node with its own Go, and fetches no other.
+func TestTheManualNamesAnEGoThatCanBuildTheNode(t *testing.T) {
+	ego := firstMatch(t, "tests/run/ego-version", `^ego_version=(.*)`)
+	fixture.Equal(t, firstMatch(t, "docs/ENCLAVES.md", `DEB package of \[EGo\]\S* \*\*(.*?)\*\*`), ego)
+	has := firstMatch(t, "tests/run/ego-version", `^ego_go=(.*)`)
+	if needs := "go" + firstMatch(t, "go.mod", `^go (.*)`); goversion.Compare(has, needs) < 0 {
+		t.Errorf("go.mod requires %s, but EGo %s has %s", needs, ego, has)
+	}
 }
 
 func TestBuildsRefuseAnEngineThatTheyCannotShip(t *testing.T) {

@@ -47,8 +47,7 @@ func ReadJSON(name string, limit int) ([]byte, error) {
 // jsonWhitespace has the characters that may be between the tokens of JSON.
 const jsonWhitespace = " \t\r\n"
 
-// diagnoseSyntaxError returns the offset of a common mistake, and a description. It knows the
-// messages of Go 1.27, and those of Go 1.26, with which EGo builds.
+// diagnoseSyntaxError returns the offset of a common mistake, and a description.
 func diagnoseSyntaxError(text []byte, at int, syntax error) (int, string) {
 	before := bytes.TrimRight(text[:at], jsonWhitespace)
 	message := syntax.Error()

@@ -81,6 +81,10 @@ func (l *linter) lintBasics() {
 		l.addFinding(Error, "debug",
 			"the operator could read the enclave's memory; services refuse such nodes")
 	}
+	if l.Marble {
+		l.addFinding(Error, "marble",
+			"MarbleRun would let the host replace the measured files and variables: leave it false")
+	}
 	if l.ExecutableHeap {
 		l.addFinding(Error, "executableHeap",
 			"nothing in a node writes code at run time: leave it false")

@@ -17,6 +17,7 @@ type Manifest struct {
 	Exe             string  `json:"exe"`
 	Key             string  `json:"key"`
 	Debug           bool    `json:"debug"`
+	Marble          bool    `json:"marble"`
 	HeapSize        int     `json:"heapSize"` // MiB
 	ExecutableHeap  bool    `json:"executableHeap"`
 	ProductID       int     `json:"productID"`

@@ -34,6 +34,7 @@ func TestEachRuleFinds(t *testing.T) {
 		"no program":             {func(m *Manifest) { m.Exe = "" }, "exe", Error},
 		"no key":                 {func(m *Manifest) { m.Key = "" }, "key", Error},
 		"debug":                  {func(m *Manifest) { m.Debug = true }, "debug", Error},
+		"started by MarbleRun":   {func(m *Manifest) { m.Marble = true }, "marble", Error},
 		"code on the heap":       {func(m *Manifest) { m.ExecutableHeap = true }, "executableHeap", Error},
 		"product below zero":     {func(m *Manifest) { m.ProductID = -1 }, "productID", Error},
 		"no security version":    {func(m *Manifest) { m.SecurityVersion = 0 }, "securityVersion", Error},
@@ -88,6 +89,16 @@ func TestEachRuleFinds(t *testing.T) {
 		if !hit {
 			t.Errorf("%s: not found at %s: %+v", name, c.key, Lint(m, Build{}))
 		}
+	}
+}
+
+// `ego sign` writes these keys into a manifest that it creates.
+func TestEveryKeyOfEGoIsKnown(t *testing.T) {
+	m := fixture.Must(Parse([]byte(`{"exe": "node", "key": "private.pem", "debug": true,
+		"marble": true, "heapSize": 512, "executableHeap": false, "productID": 1,
+		"securityVersion": 1, "mounts": null, "env": null, "files": null}`)))(t)
+	if !m.Marble || m.HeapSize != 512 {
+		t.Errorf("read as %+v", m)
 	}
 }
 

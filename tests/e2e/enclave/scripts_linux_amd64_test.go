@@ -69,10 +69,10 @@ func TestTheSigningKeyIsKept(t *testing.T) {
 }
 
 func TestOtherInstallationsOfEGoAreRefused(t *testing.T) {
-	const older = `echo '2026/01/02 03:04:05 INFO EGo version=1.8.1 git_commit=0' >&2`
+	const older = `echo '2026/01/02 03:04:05 INFO EGo version=1.9.0 git_commit=0' >&2`
 	for want, script := range map[string]string{
-		"is 1.8.1: install EGo 1.9.0":             `echo "#!/bin/sh" >ego; echo "$0" >>ego`,
-		"names no version: install EGo 1.9.0":     `echo "#!/bin/sh" >ego`,
+		"is 1.9.0: install EGo 1.11.1":            `echo "#!/bin/sh" >ego; echo "$0" >>ego`,
+		"names no version: install EGo 1.11.1":    `echo "#!/bin/sh" >ego`,
 		"install EGo's DEB package, not its snap": `mkdir -p usr/bin; mv ego usr/bin/snap; ln -s usr/bin/snap ego`,
 	} {
 		bin, out := standin.Install(t), filepath.Join(t.TempDir(), "out")

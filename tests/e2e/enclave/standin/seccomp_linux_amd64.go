@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// implementedSyscalls are the system calls that EGo 1.9.0 carries out, or answers with constants.
+// implementedSyscalls are the system calls that EGo carries out, or answers with constants.
 var implementedSyscalls = []uint32{
 	unix.SYS_ACCESS, unix.SYS_CHDIR, unix.SYS_CLOSE, unix.SYS_CREAT, unix.SYS_DUP, unix.SYS_DUP2,
 	unix.SYS_DUP3, unix.SYS_FACCESSAT, unix.SYS_FCNTL, unix.SYS_FDATASYNC, unix.SYS_FLOCK,

@@ -68,7 +68,7 @@ func readManifest(program string) (*manifest.Manifest, error) {
 
 // standInTool signs nothing, but needs the files that `ego` needs, and measures them.
 func standInTool(args []string) error {
-	fmt.Fprintln(os.Stderr, "2026/01/02 03:04:05 INFO EGo version=1.9.0 git_commit=0000000")
+	fmt.Fprintln(os.Stderr, "2026/01/02 03:04:05 INFO EGo version=1.11.1 git_commit=0000000")
 	switch args[0] {
 	case "--help":
 		return nil
