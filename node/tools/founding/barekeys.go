@@ -45,6 +45,7 @@ func ReadBareKeys(dir string, store profile.Store, files credential.Reader,
 			k.member, err = keys.ParsePrivateKeyPEM(text)
 		case name == operatorKeyFile:
 			k.operator, err = keys.ParsePrivateKeyPEM(text)
+			k.folder.unlockedOperatorKey = text
 		default:
 			k.recovery, err = keys.ParseEncryptionKeyPEM(text)
 		}

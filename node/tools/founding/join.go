@@ -89,6 +89,11 @@ func (f *Folder) Join(ctx context.Context, inv *Invitation, at *Addresses, a Act
 		own.RPC == at.RPC && own.Peer == at.Peer {
 		at = nil // the command is repeated, and the export has changed the node's files
 	}
+	if at != nil {
+		if err := f.UnlockOperatorKey(); err != nil {
+			return err
+		}
+	}
 	s, err := f.newSession(inv, a)
 	if err != nil {
 		return err

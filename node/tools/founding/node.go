@@ -309,6 +309,13 @@ func (f *Folder) operatorKeyForNode() ([]byte, error) {
 	return key, nil
 }
 
+// UnlockOperatorKey asks now for the passphrase that writing the node's files would ask for, if
+// there is one. A command calls it before it waits for others, since its user may leave meanwhile.
+func (f *Folder) UnlockOperatorKey() error {
+	_, err := f.operatorKeyForNode()
+	return err
+}
+
 // writeNode writes the configuration last, so that no node starts with a part of its files.
 func (f *Folder) writeNode(n nodeFiles) error {
 	if IsExported(f.dir) {

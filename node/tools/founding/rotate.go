@@ -69,12 +69,6 @@ func (f *Folder) SwitchKeys(next *Folder) error {
 	return next.removeKeyFiles()
 }
 
-// UnlockOperatorKey asks now for the passphrase that SwitchKeys would ask for, if there is one.
-func (f *Folder) UnlockOperatorKey() error {
-	_, err := f.operatorKeyForNode()
-	return err
-}
-
 // readKeyFiles leaves the content of a member's key nil if that is kept elsewhere.
 func (f *Folder) readKeyFiles() (files []file, err error) {
 	files = keyFiles(f.Card.Name)

@@ -75,6 +75,23 @@ func TestEncryptedKeysRecoverOnNewMachines(t *testing.T) {
 		"the ledger is valid")
 }
 
+// No node runs, so each command would wait for ever if it needed the passphrase only afterwards.
+func TestJoinAsksForAPassphraseBeforeItWaits(t *testing.T) {
+	t.Parallel()
+	list := orgs.New(t, "alice", "bob")
+	alice, bob := list[0], list[1]
+	for _, o := range list {
+		o.Run("concordat init member " + o.Name).Exits(0)
+	}
+	alice.Run(foundLine(alice)).Exits(0)
+	encryptKeys(t, bob, "operator_privk.pem")
+	byURL := "concordat join https://" + alice.Address + " --fingerprint " + strings.Repeat("0", 40) +
+		" --address " + bob.Address
+	for _, line := range []string{joinLine(bob), byURL} {
+		bob.Run(line+" --wait").Fails().PrintsStderr("operator_privk.pem", "--passphrase-file")
+	}
+}
+
 // The service is closed, and only the node's copy of the operator's key has no passphrase.
 func TestABackupNeedsNoPassphrase(t *testing.T) {
 	t.Parallel()

@@ -87,6 +87,11 @@ func (a app) newLateJoin(f *joinFlags, files credential.Reader,
 	if j.at, err = f.forFolder(j.folder); err != nil {
 		return nil, err
 	}
+	if j.at != nil && !j.folder.HasNode() {
+		if err := j.folder.UnlockOperatorKey(); err != nil {
+			return nil, err
+		}
+	}
 	j.member, err = loadMember(j.folder.Profile, files)
 	return j, err
 }

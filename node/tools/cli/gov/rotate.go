@@ -127,7 +127,7 @@ func (s *switchCommand) run(ctx context.Context) error {
 		return err
 	}
 	next.KeyReader = s.service.Credentials
-	if own.HasNode() { // the member may have left by the time of the deciding vote
+	if own.HasNode() {
 		if err := next.UnlockOperatorKey(); err != nil {
 			return err
 		}
