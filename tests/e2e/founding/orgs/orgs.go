@@ -18,6 +18,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/node/client"
+	"concordat/node/outputs"
 	"concordat/node/tools/follow"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/ports"
@@ -108,6 +109,20 @@ func CutPower(list []*Org) {
 	for _, o := range list {
 		o.Node.Kill()
 	}
+	for _, o := range list {
+		service.Wait(o.t, "the node of "+o.Name+" ends", o.hasNodeEnded)
+	}
+}
+
+// hasNodeEnded reports whether the node has released its PID file. EGo's loader does that later
+// than the killed command that started it, since the system first frees the enclave's memory.
+func (o *Org) hasNodeEnded() bool {
+	file, err := os.Open(o.Path("node/node.pid"))
+	if err != nil {
+		return true
+	}
+	defer file.Close()
+	return outputs.TryLock(file)
 }
 
 // RunStep runs a block of the manual, in which a comment such as "# alice, bob" names the folders
