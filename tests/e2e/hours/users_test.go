@@ -10,14 +10,12 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"concordat/ledger/base/retry"
-	"concordat/ledger/padding"
 	"concordat/node/client"
 	"concordat/tests/fixture"
 )
@@ -86,32 +84,41 @@ func maxKeyedWrites(during time.Duration) int64 {
 }
 
 // fillIdempotencyKeys ages the service: its state grows until each new key displaces an old one.
-// It runs before the app is confidential, since padding all those rows and entries would take
-// hundreds of megabytes. The oldest keys, which the run displaces, get responses of the padded
-// size.
+// The oldest keys, which the run displaces, are stored by a confidential app. So their rows are as
+// large as those that take their place. The others are not padded, which would take hundreds of
+// megabytes.
 func (c *consortium) fillIdempotencyKeys(count, displaced int64) {
-	const (
-		writers = 8
-		// responseOverhead is about what a stored response takes beside its body.
-		responseOverhead = 1000
-	)
-	large := []byte(strings.Repeat("0", padding.Default.Response-responseOverhead))
+	manifest := c.orgs[0].Path("../app/app.json")
+	var app map[string]any
+	fixture.Decode(c.t, fixture.File(c.t, manifest), &app)
+	deploy := func(isConfidential bool) {
+		app["confidential"] = isConfidential
+		fixture.Write(c.t, manifest, fixture.Encode(c.t, app))
+		c.pass(c.t, "new set_js_app --app ../app")
+	}
+	deploy(true)
+	c.storeIdempotencyKeys(1, displaced)
+	deploy(false)
+	c.storeIdempotencyKeys(displaced+1, count)
+}
+
+// storeIdempotencyKeys sends one write for each number from first to last.
+func (c *consortium) storeIdempotencyKeys(first, last int64) {
+	const writers = 8
 	node := fixture.Must(c.connect(c.findPrimary(c.t)))(c.t)
 	defer node.Close()
 	var sent atomic.Int64
+	sent.Store(first - 1)
 	var all sync.WaitGroup
 	for i := range writers {
 		all.Go(func() {
 			path := fmt.Sprint("/app/filler/", i)
-			for n := sent.Add(1); n <= count; n = sent.Add(1) {
+			for n := sent.Add(1); n <= last; n = sent.Add(1) {
 				// Do does not wait for the commit. Submit outlasts a busy node and an election.
-				key, body := fmt.Sprint("filler-", n), large
-				if n > displaced {
-					body = nil
-				}
-				a, err := node.Do(c.t.Context(), "POST", path, http.Header{"Idempotency-Key": {key}}, body)
+				key := fmt.Sprint("filler-", n)
+				a, err := node.Do(c.t.Context(), "POST", path, http.Header{"Idempotency-Key": {key}}, nil)
 				if err != nil || a.Err() != nil {
-					_, err = node.Submit(c.t.Context(), "POST", path, body)
+					_, err = node.Submit(c.t.Context(), "POST", path, nil)
 				}
 				if err != nil {
 					c.t.Error(key, err)

@@ -58,7 +58,7 @@ export function countMinute({ body }) {
   return {};
 }
 
-export function fill({ params, body }) {
+export function fill({ params }) {
   set("filler", params.key, "");
-  return { body: { got: body.text() } };
+  return { body: {} };
 }
