@@ -18,8 +18,15 @@ const (
 	header  = `import { assert, test } from "concordat:test";` + "\n"
 )
 
+// load gives each of the app's tests more time than Load does. Under the race detector they take
+// many times as long, and on a slow machine a sample's test then needs over a minute.
 func load(t *testing.T, dir string) (*Suite, error) {
-	return Load(t.Context(), dir, fixture.Must(bundle.Build(dir))(t))
+	s, err := Load(t.Context(), dir, fixture.Must(bundle.Build(dir))(t))
+	if err != nil {
+		return nil, err
+	}
+	s.Timeout = 10 * time.Minute
+	return s, nil
 }
 
 // loadSource gives the auction another test file.
