@@ -27,6 +27,7 @@ import (
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/engine"
 	"concordat/tests/fixture/quickkeys"
+	"concordat/tests/fixture/watchdog"
 )
 
 // asProductEnv is the variable that makes a test's executable run as the product.
@@ -109,12 +110,13 @@ const (
 	pollInterval = 20 * time.Millisecond
 )
 
-// RetryUntil repeats a step until it succeeds.
+// RetryUntil repeats a step until it succeeds. The watchdog counts that success as progress.
 func RetryUntil(t testing.TB, what string, step func() error) {
 	t.Helper()
 	for end := time.Now().Add(Timeout); ; time.Sleep(pollInterval) {
 		err := step()
 		if err == nil {
+			watchdog.Progress()
 			return
 		}
 		if time.Now().After(end) {
