@@ -36,8 +36,10 @@ QUICK      := program --beside e2e-quick unit-quick --wait
 CHECKS     := needs-checks --background lint unit-long manuals race-quick --wait
 
 # CI runs these stages for every commit, after those two targets. robustness mostly waits, so the
-# earlier releases that the other two need are built beside it.
-GATE       := needs --background releases robustness --wait e2e slow
+# earlier releases that the other two need are built beside it. e2e is the longest and comes last,
+# because CI may have to stop it on a slow machine: at STOP_AT, in Unix time.
+BEFORE_E2E := needs --background releases robustness --wait slow
+GATE       := $(BEFORE_E2E) e2e
 
 # The other stages of make test-all. The first of them mostly wait for processes. Beside them run
 # those that only compute, and have no time limits. Those that need all cores run alone. The rest
@@ -117,8 +119,8 @@ test: recorded ## the core's unit tests, the README, the tutorial and a failover
 test-checks: recorded ## the other unit tests, the manuals, the linters and the race detector (needs git, curl, jq, openssl, sqlite3 and a C compiler)
 	@bash tests/run/stages $(CHECKS)
 
-test-gate: recorded ## e2e, slow and robustness, which CI always runs after make test and make test-checks (needs root)
-	@bash tests/run/stages $(GATE)
+test-gate: recorded ## robustness, slow and e2e, which CI always runs after make test and make test-checks (needs root)
+	@bash tests/run/stages $(BEFORE_E2E) $(if $(STOP_AT),--stop-at $(STOP_AT)) e2e
 
 test-rest: recorded ## all stages but those of make test
 	@bash tests/run/stages $(CHECKS) $(GATE) $(REST)
@@ -171,7 +173,7 @@ releases: need-go ## the programs of earlier releases build, for the tests that 
 
 e2e: need-go ## the other end-to-end tests, and those of the tests' own tools
 	@bash tests/run/ccf-python >/dev/null
-	@$(GOTEST) -timeout 30m -p $(E2E_JOBS) $$(bash tests/run/test-packages e2e)
+	@$(GOTEST) -timeout 1h -p $(E2E_JOBS) $$(bash tests/run/test-packages e2e)
 
 years: need-go ## a consortium's life by the manual, with a power cut after each event: FOUNDER=VERSION begins with that release, from 0.2.0 on, FIVE=1 has five nodes for a while, LINKS=100mbit,80ms runs it over slow links
 	$(GOTEST) ./tests/e2e/years -founder $(or $(FOUNDER),today) -five=$(or $(FIVE),0) -count=1 -v -timeout 30m

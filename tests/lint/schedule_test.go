@@ -141,11 +141,23 @@ func TestTheDeadlineStopsAStageThatIsLate(t *testing.T) {
 			"Makefile":            "late:\n\t@echo '" + printed + "'; sleep 100; echo ran late\n",
 			"tests/run/times.txt": "late 0:01\n",
 		})
-		r := runTimed(t, dir, "bash tests/run/stages --deadline 1000004 late")
-		fixture.Equal(t, r.ran, "")
-		fixture.Equal(t, r.code == 0, printed == "ok", printed)
-		fixture.Contains(t, r.output, want)
+		for _, option := range []string{"--deadline", "--stop-at"} {
+			r := runTimed(t, dir, "bash tests/run/stages "+option+" 1000004 late")
+			fixture.Equal(t, r.ran, "", option)
+			fixture.Equal(t, r.code == 0, printed == "ok", option, printed)
+			fixture.Contains(t, r.output, want)
+		}
 	}
+}
+
+// The time to stop has passed, and the stage takes longer than the second that is the least limit.
+func TestAStageWithATimeToStopGetsItsReferenceTime(t *testing.T) {
+	dir := fixture.Tree(t, timedFolder(t), map[string]string{
+		"Makefile": "short:\n\t@sleep 2; echo ran short\n",
+	})
+	r := runTimed(t, dir, "bash tests/run/stages --stop-at 5 short")
+	fixture.Equal(t, r.code, 0)
+	fixture.Equal(t, r.ran, "short")
 }
 
 // The stage ends the process group of its runner. If it survived that, it would write to the pipe.
@@ -171,6 +183,8 @@ func TestTheRunnerRefusesWhatItCannotPlan(t *testing.T) {
 		stagesUntil(99, "--background new"):           "new has no reference time",
 		"bash tests/run/stages --deadline '' short":   "needs a Unix time",
 		"bash tests/run/stages --deadline 9:00 short": "needs a Unix time",
+		"bash tests/run/stages --stop-at 9:00 short":  "needs a Unix time",
+		"bash tests/run/stages --stop-at 5 new":       "new has no reference time",
 		"bash tests/run/stages --only shor short":     "shor is no stage",
 		"bash tests/run/stages --only '' short":       "needs the name of a stage",
 		"bash tests/run/schedule learn missing":       "is no file",
@@ -200,7 +214,8 @@ test:
 test-checks:
 	@bash tests/run/stages cases
 test-gate:
-	@bash tests/run/stages user
+	@echo "stop at $(STOP_AT)."
+	@bash tests/run/stages --stop-at $(STOP_AT) user
 test-until:
 	@echo "turn $(TURN)."
 	@bash tests/run/stages --deadline $(DEADLINE) long short
@@ -218,6 +233,7 @@ func TestCIAlwaysRunsTheGateAndTheRestUntilMinute78(t *testing.T) {
 		r := runTimed(t, dir, commitSample+" && SLOWNESS="+slowness+" bash .ci/run")
 		fixture.Equal(t, r.code, 0, slowness)
 		fixture.Equal(t, r.ran, want, slowness)
+		fixture.Contains(t, r.output, fmt.Sprintf("stop at %d.", 1000000+85*60))
 		commit := runTimed(t, dir, "git rev-parse HEAD").output
 		turn := fixture.Must(strconv.ParseInt(commit[:7], 16, 64))(t)
 		fixture.Contains(t, r.output, fmt.Sprintf("turn %d.", turn))

@@ -98,7 +98,19 @@ func TestTheGateIsFixed(t *testing.T) {
 		fixture.SlicesEqual(t, stagesOf(t, "test-checks", turn),
 			[]string{"needs-checks", "lint", "unit-long", "manuals", "race-quick"})
 		fixture.SlicesEqual(t, stagesOf(t, "test-gate", turn),
-			[]string{"needs", "releases", "robustness", "e2e", "slow"})
+			[]string{"needs", "releases", "robustness", "slow", "e2e"})
+	}
+}
+
+func TestOnlyCIStopsTheGateAndOnlyInItsLastStage(t *testing.T) {
+	plan := func(args ...string) string {
+		// CI runs this test under make test-gate too, whose variables make would inherit.
+		command := append([]string{"MAKEFLAGS=", "STOP_AT=", "make", "--dry-run"}, args...)
+		return strings.Join(outputLines(t, "env", command...), "\n") + "\n"
+	}
+	fixture.Contains(t, plan("test-gate", "STOP_AT=7"), " slow --stop-at 7 e2e\n")
+	for _, args := range [][]string{{"test-gate"}, {"test-all", "STOP_AT=7"}} {
+		fixture.Equal(t, strings.Contains(plan(args...), "--stop-at"), false, args)
 	}
 }
 
