@@ -93,7 +93,7 @@ func (s *smallDiskTest) fillCompletely(ctx context.Context) {
 	s.fill(0)
 	s.wait(ctx, "a majority fails to write", s.checkMajorityStalled)
 	s.wait(ctx, "the service knows", func() error { return s.checkDiskLevel(ctx, capacity.Full) })
-	s.expectWriteRefused(ctx)
+	s.expectNoRoom(s.writeAfterHandOver(ctx))
 	time.Sleep(3 * s.c.ElectionTimeout()) // no node may give up
 	s.wait(ctx, "it still does", func() error { return s.checkDiskLevel(ctx, capacity.Full) })
 	s.empty()
@@ -108,7 +108,7 @@ func (s *smallDiskTest) fillToReserve(ctx context.Context) {
 	s.wait(ctx, "the reserve is reached", func() error {
 		return s.checkDiskLevel(ctx, capacity.Reserve)
 	})
-	s.expectWriteRefused(ctx)
+	s.expectNoRoom(s.write(ctx))
 	fixture.NoError(s.t, s.c.Pass(ctx, sandbox.Action{Name: "trigger_ledger_chunk"}),
 		"members cannot govern")
 	s.wait(ctx, "it still is", func() error { return s.checkDiskLevel(ctx, capacity.Reserve) })
@@ -257,13 +257,42 @@ func (s *smallDiskTest) checkDiskLevel(ctx context.Context, want ...capacity.Lev
 	return nil
 }
 
-// expectWriteRefused checks the response to a user who wants to write.
-func (s *smallDiskTest) expectWriteRefused(ctx context.Context) {
+// write returns the primary's response to a user who wants to write.
+func (s *smallDiskTest) write(ctx context.Context) *client.Answer {
 	s.t.Helper()
 	leader := fixture.Must(s.c.Leader(ctx))(s.t)
 	k := fixture.Must(s.c.Client(leader))(s.t)
 	defer k.Close()
-	a := fixture.Must(k.Do(ctx, http.MethodPut, "/app/fence", nil, []byte("x")))(s.t)
+	return fixture.Must(k.Do(ctx, http.MethodPut, "/app/fence", nil, []byte("x")))(s.t)
+}
+
+// writeAfterHandOver is write for a primary whose disk has stalled. If it has not yet heard that
+// the others' disks have too, it tries to hand over, and runs no write for an election timeout
+// (consensus/DESIGN.md, Health).
+func (s *smallDiskTest) writeAfterHandOver(ctx context.Context) (a *client.Answer) {
+	s.t.Helper()
+	s.wait(ctx, "the primary gives up handing over", func() error {
+		if a = s.write(ctx); !isRefusedForHandOver(a) {
+			return nil
+		}
+		s.t.Logf("the primary hands over: %v", a.Err())
+		return a.Err()
+	})
+	return a
+}
+
+// isRefusedForHandOver reports whether a response is that of a primary that began to hand over
+// before the request came, or while it ran.
+func isRefusedForHandOver(a *client.Answer) bool {
+	told, ok := errors.AsType[*client.ServiceError](a.Err())
+	return ok && a.Status == http.StatusServiceUnavailable &&
+		(told.Message == "Unable to establish channel to forward to primary." ||
+			told.Code == "TransactionReplicationFailed")
+}
+
+// expectNoRoom checks that a user is told of the full disks, and when to try again.
+func (s *smallDiskTest) expectNoRoom(a *client.Answer) {
+	s.t.Helper()
 	var told *client.ServiceError
 	if !errors.As(a.Err(), &told) || a.Status != http.StatusServiceUnavailable ||
 		told.Code != "InsufficientStorage" || a.Header.Get("Retry-After") == "" {
