@@ -28,7 +28,7 @@ import (
 )
 
 // Version is what the program reports. Between releases it is the next one's, with "-dev".
-const Version = "0.7.0"
+const Version = "0.8.0-dev"
 
 // Process is a process that runs a node.
 type Process struct {
