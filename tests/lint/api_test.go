@@ -26,7 +26,7 @@ import (
 var built = []string{
 	"node/app", "node/custom", "node/client", "node/attest/pin", "ledger", "ledger/receipt",
 	"ledger/audit", "ledger/scitt", "js-apps/apptest", "node/app/apptest", "ledger/proof",
-	"ledger/answer",
+	"ledger/answer", "node/client/attested",
 }
 
 // builtIn returns those of built that a revision has.
@@ -90,6 +90,16 @@ func TestReleasedAPIIsUnchanged(t *testing.T) {
 		if !now[line] && changed[line] == "" && !notPromised.MatchString(line) {
 			t.Errorf("no longer there as it was: %s", line)
 		}
+	}
+}
+
+func TestThePromisedPackagesAreTheCheckedOnes(t *testing.T) {
+	page := fixture.File(t, filepath.Join(fixture.Root(t), "docs/STABILITY.md"))
+	_, row, _ := strings.Cut(string(page), "| Go packages ")
+	cell, _, _ := strings.Cut(row, " |")
+	promised := strings.Split(strings.ReplaceAll(cell, "`", ""), ", ")
+	if !slices.Equal(slices.Sorted(slices.Values(promised)), slices.Sorted(slices.Values(built))) {
+		t.Errorf("docs/STABILITY.md promises the packages %q, but built lists %q", promised, built)
 	}
 }
 
