@@ -18,11 +18,11 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/node/boot"
-	"concordat/node/endpoints"
-	"concordat/node/http/frontend"
 	"concordat/node/outputs"
 	"concordat/node/recovery/election"
 	"concordat/node/recovery/lineage"
+	"concordat/node/serve/endpoints"
+	"concordat/node/serve/http/frontend"
 	"concordat/node/transfer"
 )
 

@@ -14,7 +14,7 @@ import (
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
-	"concordat/node/http/server"
+	"concordat/node/serve/http/server"
 )
 
 // overlapPollInterval is how often the node checks whether an overlap of authorities has ended.

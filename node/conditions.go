@@ -3,8 +3,8 @@ package node
 import (
 	"concordat/ledger"
 	"concordat/node/conditions"
-	"concordat/node/http/frontend"
 	"concordat/node/nodeapi"
+	"concordat/node/serve/http/frontend"
 )
 
 // wireConditions gives the list of conditions its sources.

@@ -12,7 +12,7 @@ import (
 	"concordat/ledger/secret"
 	"concordat/node/cluster"
 	"concordat/node/cluster/membership"
-	"concordat/node/endpoints/operator"
+	"concordat/node/serve/endpoints/operator"
 )
 
 // genesisStarter starts a node that makes a new service.

@@ -13,8 +13,8 @@ import (
 	"concordat/consensus/health"
 	"concordat/ledger/base/retry"
 	"concordat/ledger/chunk"
-	"concordat/node/endpoints/operator"
 	"concordat/node/outputs"
+	"concordat/node/serve/endpoints/operator"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/cluster/join"
 	"concordat/node/cluster/membership"
-	"concordat/node/endpoints/operator"
 	"concordat/node/recovery/election"
+	"concordat/node/serve/endpoints/operator"
 	"concordat/node/snapshots"
 	"concordat/node/transfer"
 )

@@ -17,7 +17,7 @@ import (
 	"concordat/node/cluster"
 	"concordat/node/cluster/membership"
 	"concordat/node/config"
-	"concordat/node/http/frontend"
+	"concordat/node/serve/http/frontend"
 	"concordat/node/snapshots"
 )
 

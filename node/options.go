@@ -21,10 +21,10 @@ import (
 	"concordat/node/capacity"
 	"concordat/node/cluster/membership"
 	"concordat/node/config"
-	"concordat/node/endpoints"
-	"concordat/node/http/frontend"
 	"concordat/node/oslimits"
 	"concordat/node/outputs"
+	"concordat/node/serve/endpoints"
+	"concordat/node/serve/http/frontend"
 )
 
 // Options are the configuration of a node, and what a configuration file cannot say.

@@ -9,9 +9,9 @@ import (
 	"concordat/consensus"
 	"concordat/governance/tables"
 	"concordat/ledger/keys"
-	"concordat/node/endpoints/operator"
 	"concordat/node/recovery"
 	"concordat/node/recovery/election"
+	"concordat/node/serve/endpoints/operator"
 )
 
 // privateDir is the folder in ledger.state_directory for the private state while it is read.

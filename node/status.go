@@ -9,10 +9,10 @@ import (
 	"concordat/node/capacity"
 	"concordat/node/cluster"
 	"concordat/node/cluster/membership"
-	"concordat/node/endpoints/operator"
-	"concordat/node/http/frontend"
-	"concordat/node/http/server"
 	"concordat/node/recovery"
+	"concordat/node/serve/endpoints/operator"
+	"concordat/node/serve/http/frontend"
+	"concordat/node/serve/http/server"
 )
 
 // operatorView is a node as the endpoints for operators see it.

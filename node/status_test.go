@@ -5,8 +5,8 @@ import (
 
 	"concordat/consensus"
 	"concordat/ledger"
-	"concordat/node/admission"
-	"concordat/node/history"
+	"concordat/node/serve/admission"
+	"concordat/node/serve/history"
 	"concordat/tests/fixture"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"concordat/ledger/keys"
 	"concordat/node/config"
-	"concordat/node/endpoints"
+	"concordat/node/serve/endpoints"
 	"concordat/tests/fixture"
 )
 

@@ -15,12 +15,12 @@ import (
 	"concordat/node/capacity"
 	"concordat/node/cluster"
 	"concordat/node/conditions"
-	"concordat/node/endpoints"
-	"concordat/node/endpoints/operator"
-	"concordat/node/history"
-	"concordat/node/history/index"
-	"concordat/node/http/frontend"
-	"concordat/node/http/server"
+	"concordat/node/serve/endpoints"
+	"concordat/node/serve/endpoints/operator"
+	"concordat/node/serve/history"
+	"concordat/node/serve/history/index"
+	"concordat/node/serve/http/frontend"
+	"concordat/node/serve/http/server"
 	"concordat/node/snapshots"
 )
 

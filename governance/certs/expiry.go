@@ -1,8 +1,8 @@
 // Package certs finds the certificates of a service that expire soon, and says what to do about
 // each.
 //
-// It takes rows and a time and returns warnings. Package node and node/endpoints/operator log and
-// show them. If members voted a rule for it, Renew makes the next certificates. A node whose
+// It takes rows and a time and returns warnings. Package node and node/serve/endpoints/operator log
+// and show them. If members voted a rule for it, Renew makes the next certificates. A node whose
 // certificate has expired goes on serving, as in CCF, because clients decide what they accept, and
 // the ledger outlives all certificates.
 //

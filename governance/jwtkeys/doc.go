@@ -4,7 +4,8 @@
 // values.
 //
 // governance applies the changes of Import and Remove (for ccf.setJwtPublicSigningKeys and
-// ccf.removeJwtPublicSigningKeys, and for the automatic refresh). node/auth/jwt checks tokens with
-// Lookup. In node/auth/jwks the key sets that issuers publish go through FilterUsable first. For
-// members the constitution does the same: Import runs again in audits, with old proposals.
+// ccf.removeJwtPublicSigningKeys, and for the automatic refresh). node/serve/auth/jwt checks tokens
+// with Lookup. In node/serve/auth/jwks the key sets that issuers publish go through FilterUsable
+// first. For members the constitution does the same: Import runs again in audits, with old
+// proposals.
 package jwtkeys

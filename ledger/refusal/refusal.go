@@ -1,6 +1,6 @@
 // Package refusal has the reasons why a service does not carry out a request that is correct. Every
 // layer passes them on, wrapped or as they are, from consensus to the response. Only
-// node/http/frontend says how each is answered.
+// node/serve/http/frontend says how each is answered.
 package refusal
 
 import "errors"

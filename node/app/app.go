@@ -28,8 +28,8 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/padding"
-	"concordat/node/endpoints/native"
-	"concordat/node/http/frontend"
+	"concordat/node/serve/endpoints/native"
+	"concordat/node/serve/http/frontend"
 )
 
 // Main is the whole main function of an application: concordat's command line with the application

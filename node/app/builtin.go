@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"os"
 
-	"concordat/node/endpoints/native"
+	"concordat/node/serve/endpoints/native"
 )
 
 // Builtin is an application that members switch on, with the action set_builtin_app. Until then it

@@ -6,7 +6,7 @@ import (
 	"net/url"
 
 	"concordat/ledger/base/jsondoc"
-	"concordat/node/http/frontend"
+	"concordat/node/serve/http/frontend"
 )
 
 // Policy is one way to authenticate.

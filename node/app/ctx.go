@@ -9,9 +9,9 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/kv"
-	"concordat/node/endpoints/native"
-	"concordat/node/history"
-	"concordat/node/http/frontend"
+	"concordat/node/serve/endpoints/native"
+	"concordat/node/serve/history"
+	"concordat/node/serve/http/frontend"
 )
 
 // Ctx is one run of a handler: the request, its transaction, and the answer so far. Only the

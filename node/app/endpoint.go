@@ -9,8 +9,8 @@ import (
 
 	"concordat/js-apps/jobs"
 	"concordat/ledger"
-	"concordat/node/endpoints/native"
-	"concordat/node/http/frontend"
+	"concordat/node/serve/endpoints/native"
+	"concordat/node/serve/http/frontend"
 )
 
 // endpoint is a registered endpoint.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 
-	"concordat/node/http/frontend"
+	"concordat/node/serve/http/frontend"
 )
 
 // Error is an answer that is not a success, in the shape of all the service's errors:

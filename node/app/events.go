@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"concordat/js-apps/events"
-	"concordat/node/http/frontend"
+	"concordat/node/serve/http/frontend"
 )
 
 // Emit sends an event to one account, such as a Caller.Account, if this transaction commits. The

@@ -12,8 +12,8 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/kv"
 	"concordat/ledger/receipt"
-	"concordat/node/history"
-	"concordat/node/http/frontend"
+	"concordat/node/serve/history"
+	"concordat/node/serve/http/frontend"
 )
 
 // Past is one committed transaction. As a Tx it shows only the writes of that transaction: a key

@@ -7,9 +7,9 @@ import (
 	"concordat/js-apps/bundle"
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
-	"concordat/node/endpoints/native"
-	"concordat/node/history"
-	"concordat/node/history/index"
+	"concordat/node/serve/endpoints/native"
+	"concordat/node/serve/history"
+	"concordat/node/serve/history/index"
 )
 
 // Index asks the node to index the transactions that write to these maps of the application.

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/node/endpoints/native"
-	"concordat/node/history/index"
-	"concordat/node/http/frontend"
+	"concordat/node/serve/endpoints/native"
+	"concordat/node/serve/history/index"
+	"concordat/node/serve/http/frontend"
 	"concordat/tests/fixture"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"concordat/js-apps/jobs"
-	"concordat/node/http/frontend"
+	"concordat/node/serve/http/frontend"
 )
 
 // Recurring makes a job call the endpoint at the times of a line of cron, such as

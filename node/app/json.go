@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"concordat/node/http/frontend"
+	"concordat/node/serve/http/frontend"
 )
 
 // None is the type of an absent input or output. An endpoint with the output None answers 204.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/node/history"
+	"concordat/node/serve/history"
 )
 
 // A function of OnLocalCommit gets the id before the client does, and may put it anywhere in the

@@ -5,8 +5,8 @@ package app
 import (
 	"os"
 
-	"concordat/node/endpoints/native"
 	"concordat/node/run"
+	"concordat/node/serve/endpoints/native"
 )
 
 // runCommandLine runs the command line of concordat-node, and returns the exit code.

@@ -5,7 +5,7 @@ package app
 import (
 	"os"
 
-	"concordat/node/endpoints/native"
+	"concordat/node/serve/endpoints/native"
 	"concordat/node/tools/cli"
 )
 

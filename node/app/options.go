@@ -3,7 +3,7 @@ package app
 import (
 	"time"
 
-	"concordat/node/http/frontend"
+	"concordat/node/serve/http/frontend"
 )
 
 // Option is a setting of an endpoint.

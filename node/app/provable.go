@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"concordat/ledger/answer"
-	"concordat/node/http/frontend"
+	"concordat/node/serve/http/frontend"
 )
 
 // Provable binds this program, the caller, the request and the answer to the receipt of each write.

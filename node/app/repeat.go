@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/node/http/frontend"
+	"concordat/node/serve/http/frontend"
 )
 
 // Idempotent lets clients repeat a write safely. If a request with the header Idempotency-Key has

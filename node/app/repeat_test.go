@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/node/http/server"
+	"concordat/node/serve/http/server"
 	"concordat/tests/fixture"
 )
 

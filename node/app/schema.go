@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/node/http/frontend"
+	"concordat/node/serve/http/frontend"
 )
 
 // maxSchemaDepth bounds the depth of a schema. Deeper types, and a type inside itself, are

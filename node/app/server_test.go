@@ -12,10 +12,10 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/kv"
 	"concordat/ledger/refusal"
-	"concordat/node/auth/policy"
-	"concordat/node/endpoints/native"
-	"concordat/node/http/frontend"
-	"concordat/node/http/server"
+	"concordat/node/serve/auth/policy"
+	"concordat/node/serve/endpoints/native"
+	"concordat/node/serve/http/frontend"
+	"concordat/node/serve/http/server"
 	"concordat/tests/fixture"
 )
 

@@ -1,6 +1,6 @@
 package app
 
-import "concordat/node/http/frontend"
+import "concordat/node/serve/http/frontend"
 
 // RenderErrors gives all errors on the application's paths a form of its own: those of handlers,
 // those of the node, such as 401, 405, 413 and 503, and the 404 for an unknown path. f gets a

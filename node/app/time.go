@@ -6,7 +6,7 @@ import (
 
 	"concordat/js-apps/jobs"
 	"concordat/js-apps/zones"
-	"concordat/node/http/frontend"
+	"concordat/node/serve/http/frontend"
 )
 
 // Scheduler admits the jobs of Ctx.Schedule, and no caller from outside.

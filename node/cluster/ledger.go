@@ -18,7 +18,7 @@ import (
 	"concordat/ledger/prefix"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
-	"concordat/node/history"
+	"concordat/node/serve/history"
 )
 
 // LedgerReader reads the committed ledger. Entries that this node lacks come from other nodes.

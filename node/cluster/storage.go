@@ -16,8 +16,8 @@ import (
 	"concordat/ledger/base/silence"
 	"concordat/ledger/chunk"
 	"concordat/node/cluster/peer"
-	"concordat/node/history"
 	"concordat/node/scrub"
+	"concordat/node/serve/history"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/cose"
 	"concordat/node/app"
-	"concordat/node/http/frontend"
+	"concordat/node/serve/http/frontend"
 )
 
 // Window is the number of signed actions that are remembered.

@@ -7,7 +7,7 @@ import (
 
 	"concordat/ledger/base/jsondoc"
 	"concordat/node/app"
-	"concordat/node/endpoints/native"
+	"concordat/node/serve/endpoints/native"
 	"concordat/tests/fixture"
 )
 

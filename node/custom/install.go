@@ -18,7 +18,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/kv"
 	"concordat/node/app"
-	"concordat/node/http/frontend"
+	"concordat/node/serve/http/frontend"
 )
 
 // Bundle is an installed bundle, in the form of request and answer.

@@ -3,7 +3,7 @@
 // transaction on.
 //
 // The bundle is the same as for set_js_app. So are its checks, limits and the behaviour of the
-// endpoints, since package node/endpoints/js serves both. Two things differ. The application
+// endpoints, since package node/serve/endpoints/js serves both. Two things differ. The application
 // decides who may install, in the endpoints that call this package. And the tables that scripts may
 // use can be restricted further: by the application, table by table, and always by this package,
 // which denies scripts the registry's own tables. Restrictions can never give more rights:
@@ -26,9 +26,9 @@ import (
 	"concordat/js-apps/api"
 	"concordat/node/app"
 	"concordat/node/budget"
-	"concordat/node/endpoints/js"
-	"concordat/node/endpoints/native"
-	"concordat/node/http/frontend"
+	"concordat/node/serve/endpoints/js"
+	"concordat/node/serve/endpoints/native"
+	"concordat/node/serve/http/frontend"
 )
 
 // DefaultNamespace is the default of Options.Namespace.

@@ -7,7 +7,7 @@ import (
 	"concordat/js-apps/api"
 	"concordat/ledger"
 	"concordat/ledger/kv"
-	"concordat/node/http/frontend"
+	"concordat/node/serve/http/frontend"
 )
 
 // unproven.go limits governance while the state is not proven. All it can do then is ask the

@@ -10,7 +10,7 @@ import (
 
 	"concordat/node"
 	"concordat/node/config"
-	"concordat/node/endpoints"
+	"concordat/node/serve/endpoints"
 )
 
 // managerSocket is the variable that names the manager's socket. Without it there is no manager.

@@ -21,10 +21,10 @@ import (
 	"concordat/node/attest/platform"
 	"concordat/node/budget"
 	"concordat/node/config"
-	"concordat/node/endpoints/native"
-	"concordat/node/http/frontend"
 	"concordat/node/outputs"
 	_ "concordat/node/run/utc" // the host's time zone must not reach an application
+	"concordat/node/serve/endpoints/native"
+	"concordat/node/serve/http/frontend"
 )
 
 // Version is what the program reports. Between releases it is the next one's, with "-dev".

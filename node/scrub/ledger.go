@@ -12,7 +12,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/reader"
 	"concordat/node/archive"
-	"concordat/node/history"
+	"concordat/node/serve/history"
 )
 
 // Ledger is the ledger files of a node.

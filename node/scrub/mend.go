@@ -12,7 +12,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/node/history"
+	"concordat/node/serve/history"
 )
 
 // stagingDir is the folder in the ledger directory that has a copy until it is verified.

@@ -12,7 +12,7 @@ import (
 	"concordat/ledger/merkle"
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
-	"concordat/node/history"
+	"concordat/node/serve/history"
 	"concordat/tests/fixture"
 )
 

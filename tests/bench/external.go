@@ -65,7 +65,7 @@ func (o *testOutput) metric(benchmark, unit string) float64 {
 func (r sectionRun) printOptions(w io.Writer) error {
 	const cpu = "cpu-µs/op"
 	roots := r.runGoBenchmark("node/cluster/cosigning", "SignedRoot")
-	tls := r.runGoBenchmark("node/http/server", "Handshake$")
+	tls := r.runGoBenchmark("node/serve/http/server", "Handshake$")
 	page.Head(w, "option", "CPU with ÷ without")
 	page.Row(w, "`ledger_signatures.mldsa`: ML-DSA-65 beside ECDSA",
 		roots.metric("SignedRoot/mldsa", "x-plain"))

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"concordat/node/history"
+	"concordat/node/serve/history"
 	"concordat/node/tools/load"
 )
 

@@ -20,8 +20,8 @@ var profileParts = []struct{ name, functions string }{
 	{"moving committed writes to the base", `runFlusher|cockroachdb/pebble`},
 	{"ledger files and snapshots", `^concordat/(ledger/chunk|ledger/snapshot|node/snapshots)`},
 	{"consensus: entries and messages", `^concordat/consensus`},
-	{"the endpoint: user, handler, transaction", `^concordat/node/http/frontend`},
-	{"connections of clients, with TLS and system calls", `^concordat/node/http/server`},
+	{"the endpoint: user, handler, transaction", `^concordat/node/serve/http/frontend`},
+	{"connections of clients, with TLS and system calls", `^concordat/node/serve/http/server`},
 	{"the rest, with Go's scheduler and garbage collector", `.`},
 }
 

@@ -16,9 +16,9 @@ import (
 	"concordat/governance/action"
 	"concordat/governance/tables"
 	"concordat/ledger/cosign"
-	"concordat/node/endpoints/gov"
-	"concordat/node/endpoints/operator"
-	"concordat/node/http/frontend"
+	"concordat/node/serve/endpoints/gov"
+	"concordat/node/serve/endpoints/operator"
+	"concordat/node/serve/http/frontend"
 	"concordat/tests/fixture"
 )
 
@@ -144,7 +144,7 @@ func TestSpecCoversTheCode(t *testing.T) {
 	for _, action := range action.Actions() {
 		want(p["governance.md"], action.Name+"`", "action")
 	}
-	for _, file := range []string{"node/http/frontend/errors.go", "governance/errors.go"} {
+	for _, file := range []string{"node/serve/http/frontend/errors.go", "governance/errors.go"} {
 		source := string(fixture.File(t, fixture.Root(t), filepath.FromSlash(file)))
 		for _, m := range regexp.MustCompile(`(?m)^\t\w+ +(?:Code )?= "([A-Z]\w+)"`).FindAllStringSubmatch(source, -1) {
 			want(text, m[1]+"`", "code")

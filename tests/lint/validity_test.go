@@ -11,7 +11,7 @@ var mayChooseValidity = []string{
 	"governance/certs/validity.go",
 	"governance/nodeactions.go",           // dates that members voted
 	"governance/history/certauthority.go", // checks dates, and issues nothing
-	"node/auth/policy/orgcert.go",         // the same
+	"node/serve/auth/policy/orgcert.go",   // the same
 }
 
 func TestOneFunctionSetsTheValidityOfCertificates(t *testing.T) {

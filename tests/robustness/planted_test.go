@@ -30,7 +30,7 @@ var (
 
 // The short form of the test plants only the first of these.
 var bugs = []bug{
-	{"a wait covers only writes", "node/http/frontend/confirm.go", " || c.waitsForCommit()", "",
+	{"a wait covers only writes", "node/serve/http/frontend/confirm.go", " || c.waitsForCommit()", "",
 		"a refusal fits no serial order", oneCut},
 	{"linearizable reads ask nobody", "consensus/peers.go",
 		"\tfor {\n\t\tresponse := make(chan readIndexResult, 1)",
@@ -38,7 +38,7 @@ var bugs = []bug{
 		"not linearizable", manyFaults},
 	{"Committed once it is sequenced", "consensus/core/status.go", "\t\treturn StatusPending\n", "\t\treturn StatusCommitted\n", "reported (both )?Committed", manyFaults},
 	{"Invalid because it is unknown", "consensus/core/status.go", "\treturn StatusUnknown\n", "\treturn StatusInvalid\n", "reported (both Committed and )?Invalid", manyFaults},
-	{"a trace id is taken for a retry", "node/http/frontend/idempotency.go",
+	{"a trace id is taken for a retry", "node/serve/http/frontend/idempotency.go",
 		"name != headerAzureID ||", "true ||", "a write was dropped", onePause},
 }
 

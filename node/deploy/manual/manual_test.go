@@ -57,7 +57,7 @@ func TestEachCitedPageIsInThePackage(t *testing.T) {
 	for _, link := range grep(t, `\]\([A-Za-z_/]+\.md`, "node/tools/reference/keys.txt") {
 		pages = append(pages, "docs/"+strings.TrimPrefix(link, "]("))
 	}
-	for _, name := range grep(t, `[A-Z_]+\.md`, "node/endpoints/welcome.html") {
+	for _, name := range grep(t, `[A-Z_]+\.md`, "node/serve/endpoints/welcome.html") {
 		pages = append(pages, "docs/"+name)
 	}
 	const chart, page = "node/deploy/chart", `(docs/[A-Za-z_/0-9.]+|CHANGELOG)\.md`

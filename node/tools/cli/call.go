@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/client"
-	"concordat/node/http/server"
+	"concordat/node/serve/http/server"
 	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/cmdutil"
 )

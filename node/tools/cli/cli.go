@@ -14,8 +14,8 @@ import (
 
 	evidence "concordat/node/attest"
 	"concordat/node/attest/platform"
-	"concordat/node/endpoints/native"
 	"concordat/node/manual"
+	"concordat/node/serve/endpoints/native"
 	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/backup"
 	"concordat/node/tools/cli/cmdutil"

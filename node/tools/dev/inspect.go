@@ -31,11 +31,11 @@ import (
 	"concordat/ledger/txtime"
 	"concordat/node/attest"
 	"concordat/node/cluster"
-	"concordat/node/endpoints/js"
-	"concordat/node/endpoints/native"
-	"concordat/node/http/frontend"
-	"concordat/node/http/idempotency"
-	"concordat/node/models"
+	"concordat/node/serve/endpoints/js"
+	"concordat/node/serve/endpoints/native"
+	"concordat/node/serve/http/frontend"
+	"concordat/node/serve/http/idempotency"
+	"concordat/node/serve/models"
 )
 
 // ErrUnknown means that the ledger does not have the transaction.

@@ -5,7 +5,7 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/ledger"
-	"concordat/node/endpoints/js"
+	"concordat/node/serve/endpoints/js"
 	"concordat/tests/fixture"
 )
 

@@ -25,7 +25,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/client"
-	"concordat/node/http/server"
+	"concordat/node/serve/http/server"
 	"concordat/node/tools/webui"
 )
 

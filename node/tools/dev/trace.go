@@ -20,9 +20,9 @@ import (
 	"concordat/js-apps/api"
 	"concordat/ledger"
 	"concordat/ledger/answer"
-	"concordat/node/endpoints/js"
-	"concordat/node/http/frontend"
-	"concordat/node/http/server"
+	"concordat/node/serve/endpoints/js"
+	"concordat/node/serve/http/frontend"
+	"concordat/node/serve/http/server"
 )
 
 // Event is one request to the application, with its response.

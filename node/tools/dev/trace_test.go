@@ -14,9 +14,9 @@ import (
 	"concordat/js-apps/api"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/node/endpoints/js"
-	"concordat/node/http/frontend"
-	"concordat/node/http/server"
+	"concordat/node/serve/endpoints/js"
+	"concordat/node/serve/http/frontend"
+	"concordat/node/serve/http/server"
 	"concordat/node/tools/dev"
 	"concordat/tests/fixture"
 )

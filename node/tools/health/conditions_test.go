@@ -11,10 +11,10 @@ import (
 	"concordat/ledger"
 	"concordat/node/capacity"
 	"concordat/node/conditions"
-	"concordat/node/http/frontend"
-	"concordat/node/http/server"
-	"concordat/node/models"
 	"concordat/node/nodeapi"
+	"concordat/node/serve/http/frontend"
+	"concordat/node/serve/http/server"
+	"concordat/node/serve/models"
 	"concordat/tests/fixture"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
-	"concordat/node/scheduler"
+	"concordat/node/serve/scheduler"
 )
 
 // maxOverdueSeconds is in docs/monitoring/alerts.yaml too.

@@ -3,7 +3,7 @@ package health
 import (
 	"testing"
 
-	"concordat/node/scheduler"
+	"concordat/node/serve/scheduler"
 	"concordat/tests/fixture"
 )
 

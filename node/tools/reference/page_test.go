@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"concordat/governance/action"
-	"concordat/node/endpoints/monitor"
+	"concordat/node/serve/endpoints/monitor"
 	"concordat/node/tools/cli"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"

@@ -16,8 +16,8 @@ import (
 	"concordat/ledger/answer"
 	"concordat/ledger/cose"
 	"concordat/ledger/proof"
-	"concordat/node/history/index"
-	"concordat/node/http/server"
+	"concordat/node/serve/history/index"
+	"concordat/node/serve/http/server"
 )
 
 // Request is a request to the application.

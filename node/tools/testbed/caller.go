@@ -15,7 +15,7 @@ import (
 	"concordat/js-apps/events"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
-	"concordat/node/auth/jwt"
+	"concordat/node/serve/auth/jwt"
 	"concordat/node/tools/dev"
 )
 

@@ -17,8 +17,8 @@ import (
 	"concordat/ledger/answer"
 	"concordat/ledger/kv"
 	"concordat/ledger/refusal"
-	"concordat/node/http/frontend"
-	"concordat/node/http/idempotency"
+	"concordat/node/serve/http/frontend"
+	"concordat/node/serve/http/idempotency"
 	"concordat/tests/fixture"
 )
 

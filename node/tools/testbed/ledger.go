@@ -15,9 +15,9 @@ import (
 	"concordat/ledger/merkle"
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
-	"concordat/node/history"
-	"concordat/node/history/index"
-	"concordat/node/http/frontend"
+	"concordat/node/serve/history"
+	"concordat/node/serve/history/index"
+	"concordat/node/serve/http/frontend"
 )
 
 // view is that of every transaction: there are no elections.

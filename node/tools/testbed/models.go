@@ -11,7 +11,7 @@ import (
 	"concordat/js-apps/onnx"
 	"concordat/js-apps/onnx/tensor"
 	"concordat/ledger/kv"
-	"concordat/node/models"
+	"concordat/node/serve/models"
 )
 
 // SetModel gives an application in JavaScript a model, as a vote and an upload would.

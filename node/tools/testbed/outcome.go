@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"concordat/node/http/frontend"
+	"concordat/node/serve/http/frontend"
 )
 
 // outcome is how one request of a scenario ended.

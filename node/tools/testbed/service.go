@@ -25,12 +25,12 @@ import (
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/kv"
 	"concordat/node/attest"
-	"concordat/node/auth/policy"
 	"concordat/node/cluster"
-	"concordat/node/endpoints/js"
-	"concordat/node/endpoints/native"
-	"concordat/node/http/frontend"
-	"concordat/node/models"
+	"concordat/node/serve/auth/policy"
+	"concordat/node/serve/endpoints/js"
+	"concordat/node/serve/endpoints/native"
+	"concordat/node/serve/http/frontend"
+	"concordat/node/serve/models"
 )
 
 // Config names the application: one in JavaScript, or one in Go.

@@ -9,9 +9,9 @@ import (
 	"concordat/js-apps/bundle"
 	"concordat/ledger"
 	"concordat/ledger/padding"
-	"concordat/node/http/frontend"
-	"concordat/node/http/idempotency"
-	"concordat/node/http/server"
+	"concordat/node/serve/http/frontend"
+	"concordat/node/serve/http/idempotency"
+	"concordat/node/serve/http/server"
 )
 
 // This file finds the sizes that a confidential application needs for the requests of its tests

@@ -5,8 +5,8 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/kv"
-	"concordat/node/http/frontend"
-	"concordat/node/http/idempotency"
+	"concordat/node/serve/http/frontend"
+	"concordat/node/serve/http/idempotency"
 	"concordat/tests/fixture"
 )
 

@@ -19,8 +19,8 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/padding"
 	"concordat/node/client/requestpad"
-	"concordat/node/http/server"
 	"concordat/node/metrics"
+	"concordat/node/serve/http/server"
 )
 
 // This file records what one observer sees of a scenario.

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"concordat/ledger/kv"
-	"concordat/node/http/frontend"
+	"concordat/node/serve/http/frontend"
 )
 
 // Tables of Small Bank (Alomari et al., The Cost of Serializability on Platforms That Use Snapshot

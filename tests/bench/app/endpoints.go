@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"concordat/ledger/answer"
-	"concordat/node/auth/policy"
-	"concordat/node/http/frontend"
+	"concordat/node/serve/auth/policy"
+	"concordat/node/serve/http/frontend"
 )
 
 // Map is the table of the endpoint for single values. It is private, like the logging app's. The

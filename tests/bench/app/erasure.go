@@ -3,7 +3,7 @@ package app
 import (
 	"strings"
 
-	"concordat/node/http/frontend"
+	"concordat/node/serve/http/frontend"
 )
 
 // sealedMap has the same values as Map, each sealed for the subject that its key there names.

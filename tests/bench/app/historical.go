@@ -5,10 +5,10 @@ import (
 	"os"
 	"time"
 
-	"concordat/node/auth/policy"
-	"concordat/node/endpoints/native"
-	"concordat/node/history"
-	"concordat/node/http/frontend"
+	"concordat/node/serve/auth/policy"
+	"concordat/node/serve/endpoints/native"
+	"concordat/node/serve/history"
+	"concordat/node/serve/http/frontend"
 )
 
 // newHistoricalApp adds endpoints that read earlier transactions, and an index if the node should

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 
 	"concordat/ledger/kv"
-	"concordat/node/http/frontend"
+	"concordat/node/serve/http/frontend"
 )
 
 // rowsMap is the table that is read in pages. ../js/tables.js has the same reads.

@@ -6,7 +6,7 @@ import (
 	"bytes"
 	"fmt"
 
-	"concordat/node/history"
+	"concordat/node/serve/history"
 	"concordat/node/tools/load"
 )
 

@@ -42,11 +42,11 @@ var externalChecks = map[string]map[int]string{
 	},
 	"http": {
 		45: "tests/e2e/snapshots.TestInterfacesWithoutFeatures",
-		64: "node/auth/policy.TestCertificates", 65: "node/auth/jwt.TestGoldenProbes",
-		66: "node/auth/jwt.TestConstraints",
-		67: "tests/e2e/apps.TestChecklist", 68: "node/auth/policy.TestAllOf",
-		71: "node/http/server.TestLimits", 72: "node/http/server.TestMalformed",
-		73: "node/http/server.TestSessionCaps", 74: "node/http/server.TestIdleTimeout",
+		64: "node/serve/auth/policy.TestCertificates", 65: "node/serve/auth/jwt.TestGoldenProbes",
+		66: "node/serve/auth/jwt.TestConstraints",
+		67: "tests/e2e/apps.TestChecklist", 68: "node/serve/auth/policy.TestAllOf",
+		71: "node/serve/http/server.TestLimits", 72: "node/serve/http/server.TestMalformed",
+		73: "node/serve/http/server.TestSessionCaps", 74: "node/serve/http/server.TestIdleTimeout",
 		84: "tests/e2e/openapi.TestDocuments", 85: "tests/e2e/cli.TestScripts",
 	},
 }

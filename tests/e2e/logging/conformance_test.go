@@ -14,7 +14,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/cose"
 	ccfreceipt "concordat/ledger/receipt"
-	"concordat/node/http/frontend"
+	"concordat/node/serve/http/frontend"
 	"concordat/tests/fixture"
 )
 

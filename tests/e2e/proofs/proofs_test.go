@@ -22,7 +22,7 @@ import (
 	"concordat/ledger/proof"
 	"concordat/ledger/receipt"
 	"concordat/node/app"
-	"concordat/node/endpoints/native"
+	"concordat/node/serve/endpoints/native"
 	"concordat/node/tools/explorer"
 	"concordat/node/tools/sandbox"
 	"concordat/tests/e2e/recovery/drill"

@@ -17,7 +17,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/client/credential"
 	"concordat/node/client/profile"
-	"concordat/node/endpoints/native"
+	"concordat/node/serve/endpoints/native"
 	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"

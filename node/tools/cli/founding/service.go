@@ -12,7 +12,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/node/attest/platform"
 	"concordat/node/attest/virtual"
-	"concordat/node/endpoints/native"
+	"concordat/node/serve/endpoints/native"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/constitutions"
 	"concordat/node/tools/founding"
