@@ -10,7 +10,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/prefix"
 	"concordat/node/archive"
-	"concordat/node/transfer"
+	"concordat/node/cluster/transfer"
 )
 
 const (

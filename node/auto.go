@@ -17,13 +17,13 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
+	"concordat/node/cluster/recovery/election"
+	"concordat/node/cluster/recovery/lineage"
+	"concordat/node/cluster/transfer"
 	"concordat/node/outputs"
-	"concordat/node/recovery/election"
-	"concordat/node/recovery/lineage"
 	"concordat/node/serve/endpoints"
 	"concordat/node/serve/http/frontend"
-	"concordat/node/transfer"
 )
 
 // autoStarter starts a node with command.type Auto, and carries out what package boot decides.

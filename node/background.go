@@ -11,8 +11,8 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/kv"
 	"concordat/node/capacity"
+	"concordat/node/cluster/transfer"
 	"concordat/node/snapshots"
-	"concordat/node/transfer"
 )
 
 // snapshotPollInterval is how often the node checks whether to request or copy a snapshot.

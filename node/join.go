@@ -10,10 +10,10 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/cluster/join"
 	"concordat/node/cluster/membership"
-	"concordat/node/recovery/election"
+	"concordat/node/cluster/recovery/election"
+	"concordat/node/cluster/transfer"
 	"concordat/node/serve/endpoints/operator"
 	"concordat/node/snapshots"
-	"concordat/node/transfer"
 )
 
 // joinStarter starts a node that joins a service.

@@ -7,7 +7,7 @@ import (
 	"errors"
 
 	"concordat/node/attest/virtual"
-	"concordat/node/recovery"
+	"concordat/node/cluster/recovery"
 )
 
 var errObserve = errors.New("only a node on the virtual platform reports its requests: run this one with `concordat node`")

@@ -13,7 +13,7 @@ import (
 	"concordat/governance/constitution"
 	"concordat/ledger/keys"
 	"concordat/node/attest/virtual"
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
 	"concordat/node/config"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"

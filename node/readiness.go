@@ -7,9 +7,9 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/node/cluster/membership"
-	"concordat/node/recovery/lineage"
-	"concordat/node/recovery/readiness"
-	"concordat/node/transfer/catchup"
+	"concordat/node/cluster/recovery/lineage"
+	"concordat/node/cluster/recovery/readiness"
+	"concordat/node/cluster/transfer/catchup"
 )
 
 func (n *Node) newReadinessMonitor() *readiness.Monitor {

@@ -9,8 +9,8 @@ import (
 	"concordat/consensus"
 	"concordat/governance/tables"
 	"concordat/ledger/keys"
-	"concordat/node/recovery"
-	"concordat/node/recovery/election"
+	"concordat/node/cluster/recovery"
+	"concordat/node/cluster/recovery/election"
 	"concordat/node/serve/endpoints/operator"
 )
 

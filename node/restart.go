@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"concordat/ledger/base/retry"
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
 	"concordat/node/outputs"
 )
 

@@ -12,7 +12,7 @@ import (
 	"concordat/governance/constitution"
 	"concordat/ledger/keys"
 	"concordat/node/attest/virtual"
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
 	"concordat/node/config"
 	"concordat/node/outputs"
 	"concordat/tests/fixture"

@@ -9,7 +9,7 @@ import (
 	"concordat/node/capacity"
 	"concordat/node/cluster"
 	"concordat/node/cluster/membership"
-	"concordat/node/recovery"
+	"concordat/node/cluster/recovery"
 	"concordat/node/serve/endpoints/operator"
 	"concordat/node/serve/http/frontend"
 	"concordat/node/serve/http/server"

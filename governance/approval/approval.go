@@ -1,7 +1,8 @@
 // Package approval decides whether the members' followers have opened a recovered service. Nodes,
 // followers and auditors ask the same functions, each about its own copy of the public tables.
 //
-// The protocol is in node/recovery/DESIGN.md. The package is pure, and also runs in a browser.
+// The protocol is in node/cluster/recovery/DESIGN.md. The package is pure, and also runs in a
+// browser.
 package approval
 
 import (

@@ -2,7 +2,7 @@
 // has been seen. A recovery counts the members of the copy that it continues. So until a change is
 // seen, a majority of the members before it can open a copy that lacks it.
 //
-// The protocol is in node/recovery/DESIGN.md. The package is pure.
+// The protocol is in node/cluster/recovery/DESIGN.md. The package is pure.
 package electorate
 
 import (

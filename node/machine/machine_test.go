@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
 	"concordat/tests/fixture"
 )
 

@@ -14,7 +14,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/chunk"
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
 	"concordat/node/outputs"
 )
 

@@ -9,7 +9,7 @@ import (
 	"concordat/node"
 	"concordat/node/attest/device"
 	"concordat/node/attest/platform"
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
 	"concordat/node/config"
 	"concordat/node/machine"
 	"concordat/tests/fixture"

@@ -39,8 +39,8 @@ func joinScenario(transactions int) scenario {
 
 func (r sectionRun) printReplays(w io.Writer) error {
 	const unit = "transactions a second"
-	public := r.runGoBenchmark("node/recovery/public", "Public/private")
-	private := r.runGoBenchmark("node/recovery/private", "Replay/keys/replay")
+	public := r.runGoBenchmark("node/cluster/recovery/public", "Public/private")
+	private := r.runGoBenchmark("node/cluster/recovery/private", "Replay/keys/replay")
 	page.Row(w, "recovery, public side", public.metric("Public/private/keys=200000", "tx/s"), unit)
 	page.Row(w, "recovery, private side, 1,000 keys",
 		private.metric("Replay/keys=1000/replay", "tx/s"), unit)

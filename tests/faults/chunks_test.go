@@ -10,7 +10,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/node/recovery/public"
+	"concordat/node/cluster/recovery/public"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/notary"
 	"concordat/tests/sim/simfs"

@@ -12,7 +12,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
-	"concordat/node/recovery/public"
+	"concordat/node/cluster/recovery/public"
 	"concordat/node/snapshots"
 	"concordat/tests/fixture"
 	"concordat/tests/sim/simfs"

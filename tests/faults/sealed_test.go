@@ -10,7 +10,7 @@ import (
 
 	"concordat/ledger/secret"
 	"concordat/node/attest/virtual"
-	secrets "concordat/node/recovery"
+	secrets "concordat/node/cluster/recovery"
 	"concordat/tests/fixture"
 	"concordat/tests/sim/simfs"
 )

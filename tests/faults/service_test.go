@@ -15,7 +15,7 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/merkle"
 	"concordat/node/cluster/membership"
-	"concordat/node/recovery/public"
+	"concordat/node/cluster/recovery/public"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/notary"
 	"concordat/tests/sim/simfs"

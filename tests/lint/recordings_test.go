@@ -111,9 +111,9 @@ func TestSkippedTestsRunWithRecordings(t *testing.T) {
 	dir := sampleRepository(t, true, "ledger:audit.TestA:one.json", "ledger:audit.TestA:b:c_'d",
 		"ledger:audit.FuzzB", "node:transfer.TestC")
 	want := []string{
-		"ran go ^(FuzzB|TestA)$ ./ledger/audit", "ran go ^(TestC)$ ./node/transfer",
+		"ran go ^(FuzzB|TestA)$ ./ledger/audit", "ran go ^(TestC)$ ./node/cluster/transfer",
 	}
-	for _, fault := range []string{"", "FAIL=ledger/audit", "FAIL=node/transfer"} {
+	for _, fault := range []string{"", "FAIL=ledger/audit", "FAIL=node/cluster/transfer"} {
 		ran, err := runIn(t, dir, fault+" bash tests/run/skipped")
 		fixture.Equal(t, err != nil, fault != "", fault, err)
 		fixture.SlicesEqual(t, slices.Sorted(slices.Values(ran)), want, fault)

@@ -120,7 +120,7 @@ func (r *crashedDisk) observeEntry(w *world, x chunk.Item) error {
 }
 
 // recoverService starts the service again with one node, in a later view and with a new ledger
-// secret, as package node/recovery does.
+// secret, as package node/cluster/recovery does.
 func (w *world) recoverService(r crashedDisk) {
 	last := r.last
 	for _, raw := range r.uncommitted[:last.Seqno-w.reference.lastID().Seqno] {

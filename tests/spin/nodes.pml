@@ -1,4 +1,4 @@
-/* Nodes, as node/boot and governance/approval decide. n is the node, and o another seat. */
+/* Nodes, as node/cluster/boot and governance/approval decide. n is the node, and o another seat. */
 
 #define OWN         part[n]
 #define POSITION(o) (IN(o, waiting) -> disk[o] : ledger[part[o]])

@@ -1,4 +1,4 @@
-/* The protocol of node/recovery/DESIGN.md, for Spin. doc.go says how to run it.
+/* The protocol of node/cluster/recovery/DESIGN.md, for Spin. doc.go says how to run it.
 
    This file has the settings and the state. The actors are in the files that it includes. */
 

@@ -1,5 +1,5 @@
-// approver.go approves recoveries in the member's name. node/recovery/DESIGN.md has the protocol,
-// and witness.Memory.DecideOpening decides.
+// approver.go approves recoveries in the member's name. node/cluster/recovery/DESIGN.md has the
+// protocol, and witness.Memory.DecideOpening decides.
 
 package follow
 

@@ -17,8 +17,8 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/merkle"
 	"concordat/ledger/witness"
-	"concordat/node/boot"
 	"concordat/node/client"
+	"concordat/node/cluster/boot"
 	"concordat/node/nodeapi"
 	"concordat/node/tools/backup"
 )

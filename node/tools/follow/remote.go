@@ -27,7 +27,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/chunk"
 	"concordat/ledger/witness"
-	"concordat/node/recovery/lineage"
+	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/tools/folderlock"
 )
 

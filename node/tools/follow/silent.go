@@ -13,9 +13,9 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger/base/escape"
-	"concordat/node/boot"
 	"concordat/node/client"
-	"concordat/node/recovery/probe"
+	"concordat/node/cluster/boot"
+	"concordat/node/cluster/recovery/probe"
 )
 
 // SilenceWarning returns the line about a node that Guard.OnSilent has named.

@@ -17,10 +17,10 @@ import (
 	"strings"
 
 	"concordat/node/client/profile"
+	"concordat/node/cluster/transfer/catchup"
 	"concordat/node/config"
 	"concordat/node/tools/attempts"
 	"concordat/node/tools/followerkeys"
-	"concordat/node/transfer/catchup"
 )
 
 // ExportDir has the node's folder of an organisation whose node runs in Kubernetes.

@@ -20,8 +20,8 @@ import (
 
 	"concordat/ledger/base/dial"
 	"concordat/ledger/base/retry"
-	"concordat/node/boot"
 	"concordat/node/client"
+	"concordat/node/cluster/boot"
 )
 
 const (

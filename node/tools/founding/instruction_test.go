@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
 	"concordat/tests/fixture"
 )
 

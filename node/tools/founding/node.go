@@ -18,7 +18,7 @@ import (
 
 	"concordat/ledger/keys"
 	"concordat/node/attest/platform"
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
 	"concordat/node/config"
 )
 

@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 
-	"concordat/node/boot"
 	"concordat/node/client"
+	"concordat/node/cluster/boot"
+	"concordat/node/cluster/recovery/readiness"
 	"concordat/node/nodeapi"
-	"concordat/node/recovery/readiness"
 )
 
 // UsesAuto reports whether the nodes of a service should have command.type Auto: followers may

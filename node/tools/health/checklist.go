@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"concordat/node/cluster/recovery/readiness"
 	"concordat/node/nodeapi"
-	"concordat/node/recovery/readiness"
 	"concordat/node/scrub"
 	"concordat/node/tools/follow"
 )

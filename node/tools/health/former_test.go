@@ -5,7 +5,7 @@ import (
 
 	"concordat/governance/electorate"
 	"concordat/governance/organisation"
-	"concordat/node/recovery/readiness"
+	"concordat/node/cluster/recovery/readiness"
 	"concordat/tests/fixture"
 )
 

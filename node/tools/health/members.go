@@ -16,7 +16,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
 	"concordat/node/client"
-	"concordat/node/recovery/readiness"
+	"concordat/node/cluster/recovery/readiness"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/roster"
 )

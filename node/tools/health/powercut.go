@@ -11,7 +11,7 @@ import (
 	"concordat/governance/certs"
 	"concordat/governance/tables"
 	"concordat/ledger/base/escape"
-	"concordat/node/recovery/readiness"
+	"concordat/node/cluster/recovery/readiness"
 	"concordat/node/scrub"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )

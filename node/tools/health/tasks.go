@@ -12,8 +12,8 @@ import (
 	"concordat/governance/organisation"
 	"concordat/governance/organisation/owners"
 	"concordat/governance/tables"
-	"concordat/node/boot"
 	"concordat/node/client"
+	"concordat/node/cluster/boot"
 	"concordat/node/nodeapi"
 	"concordat/node/tools/consortium"
 )

@@ -7,8 +7,8 @@ import (
 
 	"concordat/governance/organisation"
 	"concordat/governance/tables"
-	"concordat/node/boot"
 	"concordat/node/client"
+	"concordat/node/cluster/boot"
 	"concordat/node/nodeapi"
 	"concordat/node/tools/follow"
 	"concordat/tests/fixture"

@@ -9,8 +9,8 @@ import (
 
 	"concordat/governance/features"
 	"concordat/governance/tables"
-	"concordat/node/boot"
 	"concordat/node/client"
+	"concordat/node/cluster/boot"
 	"concordat/node/nodeapi"
 	"concordat/node/tools/roster"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"concordat/governance/tables"
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
 	"concordat/node/nodeapi"
 	"concordat/tests/fixture"
 )

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"concordat/governance/tables"
-	"concordat/node/boot"
 	"concordat/node/client"
+	"concordat/node/cluster/boot"
 	"concordat/node/nodeapi"
 )
 

@@ -24,10 +24,10 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/client"
+	"concordat/node/cluster/transfer/catchup"
 	"concordat/node/tools/founding"
 	"concordat/node/tools/ownnode"
 	"concordat/node/tools/seeds"
-	"concordat/node/transfer/catchup"
 )
 
 // Names in an organisation's folder.

@@ -17,8 +17,8 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/receipt"
 	"concordat/node/cluster/membership"
-	"concordat/node/recovery/lineage"
-	"concordat/node/recovery/public"
+	"concordat/node/cluster/recovery/lineage"
+	"concordat/node/cluster/recovery/public"
 	"concordat/node/snapshots"
 	"concordat/node/tools/backup"
 )

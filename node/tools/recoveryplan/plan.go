@@ -3,7 +3,7 @@
 // Rehearse tries a whole recovery on a copy.
 //
 // Neither changes anything in the folders. A survey reads a copy with the same code as a recovery
-// (node/recovery/public), so it finds the same faults.
+// (node/cluster/recovery/public), so it finds the same faults.
 package recoveryplan
 
 import (
@@ -19,7 +19,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
 	"concordat/ledger/witness"
-	"concordat/node/recovery/lineage"
+	"concordat/node/cluster/recovery/lineage"
 )
 
 // Options has what the operator knows besides the copies.

@@ -9,7 +9,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/ledger/snapshot"
-	"concordat/node/recovery/public"
+	"concordat/node/cluster/recovery/public"
 	"concordat/node/snapshots"
 )
 

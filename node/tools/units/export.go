@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
+	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/config"
-	"concordat/node/recovery/lineage"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/founding"
 	"concordat/node/tools/pods"

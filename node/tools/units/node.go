@@ -16,7 +16,7 @@ import (
 
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/chunk"
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
 	"concordat/node/config"
 	"concordat/node/tools/founding"
 	"concordat/node/tools/pods"

@@ -12,7 +12,7 @@ import (
 
 	"concordat/ledger/cose"
 	"concordat/ledger/witness"
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/service"

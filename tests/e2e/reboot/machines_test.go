@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/ports"

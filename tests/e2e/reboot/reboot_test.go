@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"concordat/ledger/chunk"
-	"concordat/node/boot"
-	"concordat/node/recovery/election"
+	"concordat/node/cluster/boot"
+	"concordat/node/cluster/recovery/election"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"

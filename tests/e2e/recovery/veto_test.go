@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"concordat/ledger/chunk"
-	"concordat/node/recovery/election"
+	"concordat/node/cluster/recovery/election"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/ports"

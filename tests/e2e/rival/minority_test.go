@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/robustness/disk"

@@ -7,6 +7,7 @@
 // runs, the founder also keeps old attempts running, and leads the members to new ones. At most one
 // of them may then open.
 //
-// The nodes' decisions are those of node/boot. Raft, disks, signatures and the members' commands
-// are modelled, and members approve each recovery. tests/e2e/founding restarts real processes.
+// The nodes' decisions are those of node/cluster/boot. Raft, disks, signatures and the members'
+// commands are modelled, and members approve each recovery. tests/e2e/founding restarts real
+// processes.
 package founding

@@ -92,7 +92,7 @@ func TestAFounderOpensNoSecondService(t *testing.T) {
 	fixture.Equal(t, opened > 100, true)
 }
 
-const decideFile, unopenedFile = "node/boot/decide.go", "node/boot/unopened.go"
+const decideFile, unopenedFile = "node/cluster/boot/decide.go", "node/cluster/boot/unopened.go"
 
 // TestMutations proves that the model finds these bugs.
 func TestMutations(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math/bits"
 
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
 )
 
 // member is an organisation's folder, with the follower or `join` that runs in it.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
 )
 
 // machine is the host of an organisation's node. The founder's has seat 0.

@@ -4,7 +4,7 @@ import (
 	"maps"
 
 	"concordat/ledger"
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
 )
 
 // service is an attempt, or a successor of one.

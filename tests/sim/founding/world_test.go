@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"concordat/ledger"
-	"concordat/node/recovery/election"
-	"concordat/node/recovery/lineage"
+	"concordat/node/cluster/recovery/election"
+	"concordat/node/cluster/recovery/lineage"
 )
 
 // openingKind is the way in which a service was opened.

@@ -7,7 +7,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/witness"
-	"concordat/node/recovery/lineage"
+	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/tools/recoveryplan"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"concordat/governance/recovery"
-	"concordat/node/recovery/election"
+	"concordat/node/cluster/recovery/election"
 )
 
 // role is what a machine that is up does.

@@ -7,7 +7,7 @@ import (
 
 	"concordat/governance/recovery"
 	"concordat/ledger"
-	"concordat/node/recovery/lineage"
+	"concordat/node/cluster/recovery/lineage"
 )
 
 var addresses = []string{"a:1", "b:1", "c:1"}

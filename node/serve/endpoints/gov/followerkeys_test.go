@@ -11,7 +11,7 @@ import (
 	"concordat/ledger/cose"
 	"concordat/ledger/kv"
 	"concordat/ledger/witness"
-	"concordat/node/recovery/readiness"
+	"concordat/node/cluster/recovery/readiness"
 	"concordat/node/serve/endpoints/gov"
 	"concordat/node/serve/http/frontend"
 	"concordat/node/serve/http/server"

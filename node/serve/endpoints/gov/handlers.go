@@ -11,7 +11,7 @@ import (
 	"concordat/governance/preview"
 	"concordat/ledger/cose"
 	"concordat/node/budget"
-	"concordat/node/recovery/readiness"
+	"concordat/node/cluster/recovery/readiness"
 	"concordat/node/serve/auth/jwks"
 	"concordat/node/serve/http/frontend"
 )

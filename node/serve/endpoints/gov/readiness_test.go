@@ -6,8 +6,8 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger/cose"
 	"concordat/ledger/witness"
-	"concordat/node/recovery/lineage"
-	"concordat/node/recovery/readiness"
+	"concordat/node/cluster/recovery/lineage"
+	"concordat/node/cluster/recovery/readiness"
 	"concordat/node/serve/endpoints/gov"
 	"concordat/tests/fixture"
 )

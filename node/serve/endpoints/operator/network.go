@@ -14,8 +14,8 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/node/cluster/membership"
+	"concordat/node/cluster/recovery/election"
 	"concordat/node/nodeapi"
-	"concordat/node/recovery/election"
 	"concordat/node/serve/http/frontend"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/node/cluster/recovery/election"
 	"concordat/node/config"
-	"concordat/node/recovery/election"
 )
 
 // Two more fields are shown while a ledger is being read, as in CCF.

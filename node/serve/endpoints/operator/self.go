@@ -14,8 +14,8 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/node/capacity"
+	"concordat/node/cluster/recovery/election"
 	"concordat/node/metrics"
-	"concordat/node/recovery/election"
 	"concordat/node/serve/auth/jwks"
 	"concordat/node/serve/http/frontend"
 )

@@ -22,7 +22,7 @@ import (
 	"concordat/node/attest/virtual"
 	"concordat/node/capacity"
 	"concordat/node/cluster/membership"
-	"concordat/node/recovery/election"
+	"concordat/node/cluster/recovery/election"
 	"concordat/node/scrub"
 	"concordat/node/serve/auth/policy"
 	"concordat/node/serve/http/frontend"

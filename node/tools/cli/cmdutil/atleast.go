@@ -8,7 +8,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/witness"
-	"concordat/node/recovery/lineage"
+	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/tools/backup"
 	"concordat/node/tools/follow"
 )

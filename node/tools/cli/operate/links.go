@@ -19,11 +19,11 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/node/client"
 	"concordat/node/client/profile"
+	"concordat/node/cluster/transfer/catchup"
 	"concordat/node/config"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/ownnode"
 	"concordat/node/tools/seeds"
-	"concordat/node/transfer/catchup"
 )
 
 // electionRoundTrips is how many round trips an election timeout should last. A lost packet costs

@@ -18,7 +18,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/keys"
 	"concordat/node/client/credential"
-	"concordat/node/recovery/lineage"
+	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/recoveryplan"
 )

@@ -16,7 +16,7 @@ import (
 
 	"concordat/ledger/keys"
 	"concordat/node/attest/platform"
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
 	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/founding"

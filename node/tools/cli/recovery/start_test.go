@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"concordat/node/client"
-	"concordat/node/recovery/readiness"
+	"concordat/node/cluster/recovery/readiness"
 	"concordat/tests/fixture"
 )
 

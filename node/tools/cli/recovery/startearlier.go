@@ -15,7 +15,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/node/attest/platform"
 	"concordat/node/client"
-	"concordat/node/recovery/readiness"
+	"concordat/node/cluster/recovery/readiness"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/up"
 	"concordat/node/tools/founding"

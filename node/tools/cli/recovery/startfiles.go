@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
 	"concordat/ledger/witness"
-	"concordat/node/recovery/lineage"
+	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/founding"

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"concordat/governance/tables"
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
 )
 
 // outcome is something that the seeds must reach.

@@ -1,5 +1,5 @@
-// Package auto has a seeded model of the protocol in node/recovery/DESIGN.md: a service with
-// command.type Auto comes back by itself, and its members' followers approve that.
+// Package auto has a seeded model of the protocol in node/cluster/recovery/DESIGN.md: a service
+// with command.type Auto comes back by itself, and its members' followers approve that.
 //
 // One to five seats and three to five followers run in virtual time. The power fails after any
 // step. Machines are late or dead, and lose their disks or get older ones. The network splits.
@@ -7,10 +7,10 @@
 // behind, down or restored from a backup. Members change, and vote by hand on a service that
 // Recover began.
 //
-// Raft, disks and signatures are modelled. The decisions are the product's: node/boot, the seats in
-// governance/tables, governance/approval, governance/electorate and ledger/witness. The members
-// have voted for approvals, a certificate authority and the replacement of dead nodes. Rekeys,
-// sealing and torn files are not modelled.
+// Raft, disks and signatures are modelled. The decisions are the product's: node/cluster/boot, the
+// seats in governance/tables, governance/approval, governance/electorate and ledger/witness. The
+// members have voted for approvals, a certificate authority and the replacement of dead nodes.
+// Rekeys, sealing and torn files are not modelled.
 //
 // The model judges the design's invariants by what happened, not by what the product noted. After
 // the faults the service must open with all seats, or wait for a reason that the design names. In

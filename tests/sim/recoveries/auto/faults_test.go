@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
 )
 
 // faults are the kinds that one seed has. With all kinds at once, few services would ever open.

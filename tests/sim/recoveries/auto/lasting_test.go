@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
 )
 
 // lastingFault is a fault of one organisation that lasts until the next power cut.

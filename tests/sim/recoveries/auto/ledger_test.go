@@ -14,7 +14,7 @@ import (
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/kv"
 	"concordat/ledger/witness"
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
 )
 
 type service struct {

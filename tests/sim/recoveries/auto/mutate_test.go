@@ -7,9 +7,9 @@ import (
 )
 
 const (
-	decideFile   = "node/boot/decide.go"
-	absentFile   = "node/boot/absent.go"
-	giveWayFile  = "node/boot/giveway.go"
+	decideFile   = "node/cluster/boot/decide.go"
+	absentFile   = "node/cluster/boot/absent.go"
+	giveWayFile  = "node/cluster/boot/giveway.go"
 	changeFile   = "governance/electorate/electorate.go"
 	seatsFile    = "governance/tables/seats.go"
 	tallyFile    = "governance/approval/approval.go"
@@ -36,8 +36,8 @@ var mutations = []mutant.Bug{
 	{"a quorum needs most voting seats", seatsFile, "2*c.TakenVoting >= max(c.Voting, 1)", "2*c.TakenVoting > c.Voting"},
 	{"a node ignores clocks", absentFile, "return s.Time != 0 &&", "return false &&"},
 	{"a node waits for a better seat without a limit", decideFile, "case v.canGatherQuorum() &&", "case len(ahead) == 0 && v.canGatherQuorum() &&"},
-	{"an unproven word is a veto", "node/boot/view.go", "s.Verified && fits(s)", "fits(s)"},
-	{"a stuck node has its turn", "node/boot/view.go", "if !s.Stuck {", "if true {"},
+	{"an unproven word is a veto", "node/cluster/boot/view.go", "s.Verified && fits(s)", "fits(s)"},
+	{"a stuck node has its turn", "node/cluster/boot/view.go", "if !s.Stuck {", "if true {"},
 	{"a node passes over no successor", absentFile, "|| v.isPassedOver(s)", ""},
 	{"one approval holds a successor in place", giveWayFile, "!own.Irreplaceable", "own.Approvals == 0"},
 	{"a successor wastes approvals that no other can do without", giveWayFile, "&& !own.Irreplaceable", ""},

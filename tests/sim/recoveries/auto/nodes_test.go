@@ -8,7 +8,7 @@ import (
 	"concordat/governance/certs"
 	"concordat/governance/tables"
 	"concordat/ledger/kv"
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
 )
 
 type machine struct {

@@ -9,7 +9,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/kv"
-	"concordat/node/boot"
+	"concordat/node/cluster/boot"
 )
 
 const (
