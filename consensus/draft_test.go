@@ -12,7 +12,7 @@ import (
 	"concordat/consensus"
 	"concordat/ledger"
 	"concordat/ledger/kv"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 	"concordat/tests/fixture"
 )
 

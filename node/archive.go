@@ -9,8 +9,8 @@ import (
 	"concordat/ledger/base/retry"
 	"concordat/ledger/chunk"
 	"concordat/ledger/prefix"
-	"concordat/node/archive"
 	"concordat/node/cluster/transfer"
+	"concordat/node/storage/archive"
 )
 
 const (

@@ -10,9 +10,9 @@ import (
 	"concordat/ledger/base/retry"
 	"concordat/ledger/chunk"
 	"concordat/ledger/kv"
-	"concordat/node/capacity"
 	"concordat/node/cluster/transfer"
-	"concordat/node/snapshots"
+	"concordat/node/storage/capacity"
+	"concordat/node/storage/snapshots"
 )
 
 // snapshotPollInterval is how often the node checks whether to request or copy a snapshot.

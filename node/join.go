@@ -13,7 +13,7 @@ import (
 	"concordat/node/cluster/recovery/election"
 	"concordat/node/cluster/transfer"
 	"concordat/node/serve/endpoints/operator"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 )
 
 // joinStarter starts a node that joins a service.

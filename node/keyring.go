@@ -7,7 +7,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/kv"
-	"concordat/node/keyrings"
+	"concordat/node/storage/keyrings"
 )
 
 // keyringLedger is consensus as the keeper of the keyring uses it.

@@ -13,12 +13,12 @@ import (
 	"concordat/ledger/secret"
 	"concordat/ledger/store"
 	"concordat/ledger/txtime"
-	"concordat/node/capacity"
 	"concordat/node/cluster"
 	"concordat/node/cluster/membership"
 	"concordat/node/config"
 	"concordat/node/serve/http/frontend"
-	"concordat/node/snapshots"
+	"concordat/node/storage/capacity"
+	"concordat/node/storage/snapshots"
 )
 
 // snapshotLedger is consensus as snapshots use it.

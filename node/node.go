@@ -27,10 +27,8 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 	"concordat/ledger/store"
-	"concordat/node/archive"
 	"concordat/node/attest"
 	"concordat/node/budget"
-	"concordat/node/capacity"
 	"concordat/node/cluster"
 	"concordat/node/cluster/boot"
 	"concordat/node/cluster/join"
@@ -39,9 +37,7 @@ import (
 	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/cluster/recovery/readiness"
 	"concordat/node/conditions"
-	"concordat/node/keyrings"
 	"concordat/node/outputs"
-	"concordat/node/scrub"
 	"concordat/node/serve/admission"
 	"concordat/node/serve/endpoints"
 	"concordat/node/serve/endpoints/operator"
@@ -50,7 +46,11 @@ import (
 	"concordat/node/serve/http/frontend"
 	"concordat/node/serve/http/server"
 	"concordat/node/serve/timeline"
-	"concordat/node/snapshots"
+	"concordat/node/storage/archive"
+	"concordat/node/storage/capacity"
+	"concordat/node/storage/keyrings"
+	"concordat/node/storage/scrub"
+	"concordat/node/storage/snapshots"
 )
 
 // Node is one running node.

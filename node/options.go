@@ -17,7 +17,6 @@ import (
 	"concordat/ledger/base/foreign"
 	"concordat/ledger/keys"
 	"concordat/node/attest"
-	"concordat/node/capacity"
 	"concordat/node/cluster/boot"
 	"concordat/node/cluster/membership"
 	"concordat/node/config"
@@ -25,6 +24,7 @@ import (
 	"concordat/node/outputs"
 	"concordat/node/serve/endpoints"
 	"concordat/node/serve/http/frontend"
+	"concordat/node/storage/capacity"
 )
 
 // Options are the configuration of a node, and what a configuration file cannot say.

@@ -8,9 +8,9 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
 	"concordat/ledger/chunk"
-	"concordat/node/capacity"
-	"concordat/node/scrub"
-	"concordat/node/snapshots"
+	"concordat/node/storage/capacity"
+	"concordat/node/storage/scrub"
+	"concordat/node/storage/snapshots"
 )
 
 // newScrubber returns what reads this node's old files again.

@@ -13,8 +13,8 @@ import (
 	"concordat/js-apps/runtime"
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
-	"concordat/node/capacity"
 	"concordat/node/outputs"
+	"concordat/node/storage/capacity"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"concordat/consensus"
 	"concordat/consensus/health"
 	"concordat/ledger"
-	"concordat/node/capacity"
+	"concordat/node/storage/capacity"
 	"concordat/tests/fixture"
 )
 

@@ -6,13 +6,13 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/kv"
 	"concordat/node/attest"
-	"concordat/node/capacity"
 	"concordat/node/cluster"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/recovery"
 	"concordat/node/serve/endpoints/operator"
 	"concordat/node/serve/http/frontend"
 	"concordat/node/serve/http/server"
+	"concordat/node/storage/capacity"
 )
 
 // operatorView is a node as the endpoints for operators see it.

@@ -12,7 +12,6 @@ import (
 	"concordat/ledger/answer"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
-	"concordat/node/capacity"
 	"concordat/node/cluster"
 	"concordat/node/conditions"
 	"concordat/node/serve/endpoints"
@@ -21,7 +20,8 @@ import (
 	"concordat/node/serve/history/index"
 	"concordat/node/serve/http/frontend"
 	"concordat/node/serve/http/server"
-	"concordat/node/snapshots"
+	"concordat/node/storage/capacity"
+	"concordat/node/storage/snapshots"
 )
 
 // wireEndpoints makes the frontends and the server, and connects them with the ledger.

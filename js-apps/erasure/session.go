@@ -1,6 +1,6 @@
 // Package erasure seals values for subjects, opens them, and erases subjects, inside a transaction
 // (docs/spec/erasure.md). It has the private tables for that. The keys are in ledger/keyring, and
-// node/keyrings keeps them on a node.
+// node/storage/keyrings keeps them on a node.
 //
 // The package reads no clock, file or global source of randomness, and starts no goroutine.
 package erasure

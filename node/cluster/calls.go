@@ -8,10 +8,10 @@ import (
 
 	"concordat/consensus/channel"
 	"concordat/ledger/refusal"
-	"concordat/node/capacity"
 	"concordat/node/cluster/cosigning"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
+	"concordat/node/storage/capacity"
 )
 
 // callBuffered calls a node and returns its whole response. If that has more than maxBytes, it

@@ -26,14 +26,14 @@ import (
 	"concordat/ledger/cosign"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
-	"concordat/node/archive"
 	"concordat/node/attest"
-	"concordat/node/capacity"
 	"concordat/node/cluster/cosigning"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
-	"concordat/node/scrub"
-	"concordat/node/snapshots"
+	"concordat/node/storage/archive"
+	"concordat/node/storage/capacity"
+	"concordat/node/storage/scrub"
+	"concordat/node/storage/snapshots"
 )
 
 // Config has what a Cluster needs from its own node. What changes while the node runs is a

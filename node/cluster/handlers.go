@@ -16,7 +16,7 @@ import (
 	"concordat/ledger/snapshot"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 )
 
 // peerServer handles the requests of other nodes.

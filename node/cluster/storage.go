@@ -16,8 +16,8 @@ import (
 	"concordat/ledger/base/silence"
 	"concordat/ledger/chunk"
 	"concordat/node/cluster/peer"
-	"concordat/node/scrub"
 	"concordat/node/serve/history"
+	"concordat/node/storage/scrub"
 )
 
 const (

@@ -248,7 +248,7 @@ type Ledger struct {
 	Directory string   `key:"directory,path"`
 	ReadOnly  []string `key:"read_only_directories,path"`
 	ChunkSize Size     `key:"chunk_size"`
-	// Concordat's own: an HTTP server that has old ledger files, see package node/archive.
+	// Concordat's own: an HTTP server that has old ledger files, see package node/storage/archive.
 	ArchiveURL string `key:"archive_url"`
 	// Concordat's own: what "committed" guarantees about this machine's disk.
 	Sync string `key:"sync,one of:commit|async|none"`
@@ -258,7 +258,7 @@ type Ledger struct {
 	// Concordat's own: memory for the values that were last written, or read from that directory.
 	StateCache Size `key:"state_cache_size"`
 	// Concordat's own: the free disk space below which operators are warned, and below which users
-	// may not write. Package node/capacity defines the rules for a small disk.
+	// may not write. Package node/storage/capacity defines the rules for a small disk.
 	FreeWarning Size `key:"free_space_warning"`
 	FreeReserve Size `key:"free_space_reserve"`
 	// Concordat's own: how often old files are read again, and in which part of the time.

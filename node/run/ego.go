@@ -14,7 +14,7 @@ import (
 
 	"concordat/ledger/base/retry"
 	"concordat/node/attest/device"
-	"concordat/node/capacity"
+	"concordat/node/storage/capacity"
 )
 
 // mountedFolder is the folder that the manifests mount, and in which an enclave works.

@@ -18,7 +18,7 @@ import (
 var profileParts = []struct{ name, functions string }{
 	{"making and verifying signatures", `^crypto/ecdsa|^concordat/ledger/keys`},
 	{"moving committed writes to the base", `runFlusher|cockroachdb/pebble`},
-	{"ledger files and snapshots", `^concordat/(ledger/chunk|ledger/snapshot|node/snapshots)`},
+	{"ledger files and snapshots", `^concordat/(ledger/chunk|ledger/snapshot|node/storage/snapshots)`},
 	{"consensus: entries and messages", `^concordat/consensus`},
 	{"the endpoint: user, handler, transaction", `^concordat/node/serve/http/frontend`},
 	{"connections of clients, with TLS and system calls", `^concordat/node/serve/http/server`},

@@ -12,7 +12,7 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/notary"
 	"concordat/tests/sim/simfs"

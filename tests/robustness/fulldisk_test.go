@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"concordat/node/capacity"
 	"concordat/node/client"
+	"concordat/node/storage/capacity"
 	"concordat/node/tools/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/robustness/cluster"

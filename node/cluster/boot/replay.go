@@ -21,7 +21,7 @@ import (
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/cluster/recovery/public"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 )
 
 // Folders are where a node has its ledger and snapshots.

@@ -6,7 +6,7 @@ import (
 
 	"concordat/ledger/keys"
 	"concordat/node/cluster/recovery/lineage"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 )
 
 // ChoosePrevious returns, of the certificates in the operator's file, that of the newest service in

@@ -14,7 +14,7 @@ import (
 	"concordat/ledger/prefix"
 	"concordat/ledger/secret"
 	"concordat/node/cluster/recovery/private"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 )
 
 // ReadPrivate reads the private part of the ledger into the state. The node must have the old

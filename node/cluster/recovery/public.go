@@ -26,7 +26,7 @@ import (
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/cluster/recovery/public"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 )
 
 // Inputs has what the node that begins a recovery knows before it reads the ledger.

@@ -7,7 +7,7 @@ import (
 
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 	"concordat/tests/fixture"
 )
 

@@ -24,7 +24,7 @@ import (
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
 	"concordat/node/cluster/recovery/election"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 )
 
 // Config has what a Recovery needs.

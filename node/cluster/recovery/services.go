@@ -12,7 +12,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/cluster/recovery/election"
 	"concordat/node/cluster/recovery/lineage"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 )
 
 // PublishLineage lets other nodes see the service that this one is told to join or recover, and the

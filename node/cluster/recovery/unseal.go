@@ -13,7 +13,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 )
 
 // unsealWithShares implements governance.Node.Recover. It opens the ledger secrets with the

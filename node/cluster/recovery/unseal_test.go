@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/secret"
 	"concordat/node/attest"
 	"concordat/node/cluster/membership"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/memory"
 	"concordat/tests/fixture/notary"

@@ -20,7 +20,7 @@ import (
 	"concordat/ledger/prefix"
 	"concordat/ledger/receipt"
 	"concordat/node/cluster/transfer"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 	"concordat/tests/fixture"
 )
 

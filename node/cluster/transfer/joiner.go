@@ -22,12 +22,12 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/prefix"
 	"concordat/ledger/snapshot"
-	"concordat/node/archive"
 	"concordat/node/cluster/join"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
 	"concordat/node/cluster/transfer/catchup"
-	"concordat/node/snapshots"
+	"concordat/node/storage/archive"
+	"concordat/node/storage/snapshots"
 )
 
 // Config has what a Joiner needs.

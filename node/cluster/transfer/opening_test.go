@@ -11,7 +11,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/snapshotfile"
 )

@@ -17,10 +17,10 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/prefix"
 	"concordat/ledger/snapshot"
-	"concordat/node/archive"
 	"concordat/node/cluster/join"
 	"concordat/node/cluster/peer"
-	"concordat/node/snapshots"
+	"concordat/node/storage/archive"
+	"concordat/node/storage/snapshots"
 )
 
 // Cluster reaches the other nodes that this one has read about in the ledger.

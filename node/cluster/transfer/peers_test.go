@@ -9,8 +9,8 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/node/archive"
 	"concordat/node/cluster/peer"
+	"concordat/node/storage/archive"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/httparchive"
 )

@@ -12,7 +12,7 @@ import (
 	"concordat/ledger/base/retry"
 	"concordat/ledger/base/silence"
 	"concordat/node/cluster/peer"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 	"concordat/tests/fixture"
 )
 

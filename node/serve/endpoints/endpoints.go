@@ -28,7 +28,6 @@ import (
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/recovery/readiness"
 	"concordat/node/config"
-	"concordat/node/keyrings"
 	"concordat/node/serve/auth/jwks"
 	"concordat/node/serve/auth/policy"
 	"concordat/node/serve/endpoints/gov"
@@ -39,6 +38,7 @@ import (
 	"concordat/node/serve/history"
 	"concordat/node/serve/history/index"
 	"concordat/node/serve/http/frontend"
+	"concordat/node/storage/keyrings"
 
 	"concordat/governance/revoked"
 	"concordat/node/conditions"

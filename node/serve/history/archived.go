@@ -12,9 +12,9 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
 	"concordat/ledger/prefix"
-	"concordat/node/archive"
 	"concordat/node/serve/http/frontend"
 	"concordat/node/serve/http/server"
+	"concordat/node/storage/archive"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/merkle"
 	"concordat/ledger/prefix"
-	"concordat/node/archive"
 	"concordat/node/serve/http/frontend"
+	"concordat/node/storage/archive"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/httparchive"
 )

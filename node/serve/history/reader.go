@@ -12,7 +12,7 @@ import (
 	"concordat/ledger/padding"
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
-	"concordat/node/archive"
+	"concordat/node/storage/archive"
 )
 
 // maxSegment bounds the search for the signature transaction over a transaction, in entries. No

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/node/archive"
 	"concordat/node/serve/history"
 	"concordat/node/serve/http/frontend"
+	"concordat/node/storage/archive"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/httparchive"
 )

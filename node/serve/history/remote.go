@@ -15,7 +15,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/silence"
 	"concordat/ledger/chunk"
-	"concordat/node/archive"
+	"concordat/node/storage/archive"
 )
 
 // Local is the ledger of this node; *consensus.Replica is one.

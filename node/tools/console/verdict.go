@@ -8,8 +8,8 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger/base/silence"
-	"concordat/node/capacity"
 	"concordat/node/client"
+	"concordat/node/storage/capacity"
 	"concordat/node/tools/health"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"concordat/node/cluster/recovery/readiness"
 	"concordat/node/nodeapi"
-	"concordat/node/scrub"
+	"concordat/node/storage/scrub"
 	"concordat/node/tools/follow"
 )
 

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/node/capacity"
 	"concordat/node/conditions"
 	"concordat/node/nodeapi"
 	"concordat/node/serve/http/frontend"
 	"concordat/node/serve/http/server"
 	"concordat/node/serve/models"
+	"concordat/node/storage/capacity"
 	"concordat/tests/fixture"
 )
 

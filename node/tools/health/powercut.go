@@ -12,7 +12,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger/base/escape"
 	"concordat/node/cluster/recovery/readiness"
-	"concordat/node/scrub"
+	"concordat/node/storage/scrub"
 )
 
 // maxClockSkew is how far the clocks of two nodes may differ for them to recover together.

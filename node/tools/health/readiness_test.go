@@ -16,7 +16,7 @@ import (
 	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/cluster/recovery/readiness"
 	"concordat/node/nodeapi"
-	"concordat/node/scrub"
+	"concordat/node/storage/scrub"
 	"concordat/node/tools/follow"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"

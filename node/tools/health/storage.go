@@ -11,7 +11,7 @@ import (
 
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
-	"concordat/node/scrub"
+	"concordat/node/storage/scrub"
 )
 
 // The limits, which docs/monitoring/alerts.yaml has too. A backup's snapshot must exceed both of

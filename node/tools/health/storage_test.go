@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/node/scrub"
+	"concordat/node/storage/scrub"
 	"concordat/tests/fixture"
 )
 

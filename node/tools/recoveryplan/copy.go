@@ -19,7 +19,7 @@ import (
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/cluster/recovery/public"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 	"concordat/node/tools/backup"
 )
 

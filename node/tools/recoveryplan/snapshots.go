@@ -10,7 +10,7 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/snapshot"
 	"concordat/node/cluster/recovery/public"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 )
 
 // Snapshot describes one snapshot of a copy.

@@ -5,7 +5,7 @@ package backup
 import (
 	"testing"
 
-	"concordat/node/scrub"
+	"concordat/node/storage/scrub"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/service"

@@ -11,7 +11,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 	"concordat/node/tools/disclosed"
 	"concordat/node/tools/sandbox"
 	"concordat/tests/e2e/recovery/drill"

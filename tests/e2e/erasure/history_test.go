@@ -18,7 +18,8 @@ import (
 	"concordat/tests/service"
 )
 
-// history has what each note must read as. node/keyrings has many more histories, in simulation.
+// history has what each note must read as. node/storage/keyrings has many more histories, in
+// simulation.
 type history struct {
 	*drill.Service
 	random *rand.Rand

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/sandbox"
 	"concordat/tests/e2e/recovery/drill"

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 )

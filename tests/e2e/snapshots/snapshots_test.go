@@ -20,7 +20,7 @@ import (
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 	"concordat/node/tools/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/notary"

@@ -15,7 +15,7 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/recovered"
 	"concordat/tests/fixture/snapshotfile"

@@ -9,7 +9,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/kv"
 	"concordat/ledger/store"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 )
 
 // Shadow is the private part of the state after one transaction.

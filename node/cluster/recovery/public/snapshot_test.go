@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
 	"concordat/node/cluster/recovery/public"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/notary"
 )

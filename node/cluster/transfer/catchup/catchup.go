@@ -27,7 +27,7 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/prefix"
 	"concordat/ledger/reader"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 )
 
 // Limits.

@@ -12,7 +12,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
 	"concordat/ledger/chunk"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 )
 
 // prefetchInterval is the delay between two requests for new entries, and between two reports.

@@ -11,7 +11,7 @@ import (
 	"concordat/ledger/prefix"
 	"concordat/ledger/reader"
 	"concordat/ledger/snapshot"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 )
 
 // unprovenLog remembers entries whose tags this node cannot check. They are entries of the old

@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/reader"
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/notary"
 )

@@ -7,8 +7,8 @@ import (
 	"concordat/governance/auth"
 	"concordat/governance/tables"
 	"concordat/ledger/cose"
-	"concordat/node/keyrings"
 	"concordat/node/serve/http/frontend"
+	"concordat/node/storage/keyrings"
 )
 
 var keyringReportSchema = objectSchema(jsonObject{"current": text, "files?": arrayOf(text)})

@@ -21,20 +21,20 @@ import (
 	"concordat/ledger/kv"
 	"concordat/node/attest"
 	"concordat/node/budget"
-	"concordat/node/capacity"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
 	"concordat/node/conditions"
 	"concordat/node/metrics"
 	"concordat/node/nodeapi"
 	"concordat/node/outputs"
-	"concordat/node/scrub"
 	"concordat/node/serve/auth/jwks"
 	"concordat/node/serve/endpoints/operator"
 	"concordat/node/serve/http/frontend"
 	"concordat/node/serve/http/server"
 	"concordat/node/serve/scheduler"
-	"concordat/node/snapshots"
+	"concordat/node/storage/capacity"
+	"concordat/node/storage/scrub"
+	"concordat/node/storage/snapshots"
 )
 
 // Node is the part of the process that monitors see.

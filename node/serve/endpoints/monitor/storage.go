@@ -2,7 +2,7 @@ package monitor
 
 import (
 	"concordat/ledger/kv"
-	"concordat/node/scrub"
+	"concordat/node/storage/scrub"
 )
 
 func damagedFiles(r *scrapeState) []sample {

@@ -5,8 +5,8 @@ import (
 	"concordat/node/budget"
 	"concordat/node/metrics"
 	"concordat/node/nodeapi"
-	"concordat/node/scrub"
 	"concordat/node/serve/endpoints/operator"
+	"concordat/node/storage/scrub"
 )
 
 // seriesSpec is a row in the table of what monitors see.

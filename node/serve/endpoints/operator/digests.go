@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 )
 
 // digestCache computes digests of files and of their parts. Any client can ask for them with a few

@@ -15,7 +15,7 @@ import (
 	"concordat/node/cluster/membership"
 	"concordat/node/serve/http/frontend"
 	"concordat/node/serve/http/server"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 )
 
 // Operator features of an interface (docs/spec/ccf.md).

@@ -18,7 +18,7 @@ import (
 	"concordat/ledger/secret"
 	"concordat/node/serve/http/frontend"
 	"concordat/node/serve/http/server"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 	"concordat/tests/fixture"
 )
 

@@ -14,10 +14,10 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger/keyring"
 	"concordat/ledger/refusal"
-	"concordat/node/keyrings"
 	"concordat/node/nodeapi"
 	"concordat/node/serve/http/frontend"
-	"concordat/node/snapshots"
+	"concordat/node/storage/keyrings"
+	"concordat/node/storage/snapshots"
 )
 
 var keyringSchema = object(schemaMembers{

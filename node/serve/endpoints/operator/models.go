@@ -9,7 +9,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/sealed"
 	"concordat/node/serve/http/frontend"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 )
 
 // ModelFiles has the sealed files of models.

@@ -15,17 +15,17 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/node/attest"
-	"concordat/node/capacity"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/recovery/election"
 	"concordat/node/conditions"
-	"concordat/node/keyrings"
-	"concordat/node/scrub"
 	"concordat/node/serve/auth/jwks"
 	"concordat/node/serve/history"
 	"concordat/node/serve/history/index"
 	"concordat/node/serve/http/frontend"
 	"concordat/node/serve/http/server"
+	"concordat/node/storage/capacity"
+	"concordat/node/storage/keyrings"
+	"concordat/node/storage/scrub"
 )
 
 // State is a step of a node's life, as in /node/state.

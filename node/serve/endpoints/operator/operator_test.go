@@ -14,9 +14,9 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
-	"concordat/node/capacity"
 	"concordat/node/cluster/membership"
 	"concordat/node/nodeapi"
+	"concordat/node/storage/capacity"
 	"concordat/tests/fixture"
 )
 

@@ -13,11 +13,11 @@ import (
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
-	"concordat/node/capacity"
 	"concordat/node/cluster/recovery/election"
 	"concordat/node/metrics"
 	"concordat/node/serve/auth/jwks"
 	"concordat/node/serve/http/frontend"
+	"concordat/node/storage/capacity"
 )
 
 func (h *handlers) selfEndpoints() []frontend.Endpoint {

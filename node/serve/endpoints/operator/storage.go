@@ -8,8 +8,8 @@ import (
 	"concordat/governance/readers"
 	"concordat/ledger/keyring"
 	"concordat/node/nodeapi"
-	"concordat/node/scrub"
 	"concordat/node/serve/http/frontend"
+	"concordat/node/storage/scrub"
 )
 
 var storageSchema = object(schemaMembers{"nodes": list(object(schemaMembers{

@@ -14,9 +14,9 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/attest/fetch"
 	"concordat/node/attest/platform"
-	"concordat/node/capacity"
 	"concordat/node/config"
 	"concordat/node/oslimits"
+	"concordat/node/storage/capacity"
 )
 
 // State says how bad a finding is.

@@ -13,9 +13,9 @@ import (
 
 	"concordat/ledger/keys"
 	"concordat/node/attest/platform"
-	"concordat/node/capacity"
 	"concordat/node/config"
 	"concordat/node/oslimits"
+	"concordat/node/storage/capacity"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )

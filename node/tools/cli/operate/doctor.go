@@ -25,11 +25,11 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/node/attest/fetch"
 	"concordat/node/attest/platform"
-	"concordat/node/capacity"
 	"concordat/node/client/profile"
 	"concordat/node/config"
 	"concordat/node/outputs"
 	"concordat/node/run"
+	"concordat/node/storage/capacity"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/health"
 )

@@ -11,8 +11,8 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/reader"
-	"concordat/node/archive"
 	"concordat/node/serve/history"
+	"concordat/node/storage/archive"
 )
 
 // Ledger is the ledger files of a node.

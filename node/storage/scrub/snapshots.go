@@ -10,7 +10,7 @@ import (
 
 	"concordat/ledger/chunk"
 	"concordat/ledger/snapshot"
-	"concordat/node/snapshots"
+	"concordat/node/storage/snapshots"
 )
 
 // Snapshots is the snapshots of a node.

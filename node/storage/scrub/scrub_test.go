@@ -11,8 +11,8 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/node/archive"
-	"concordat/node/snapshots"
+	"concordat/node/storage/archive"
+	"concordat/node/storage/snapshots"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/httparchive"
 )
