@@ -21,7 +21,7 @@ import (
 	"concordat/node/cluster/recovery/election"
 	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/cluster/transfer"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 	"concordat/node/serve/endpoints"
 	"concordat/node/serve/http/frontend"
 )

@@ -2,7 +2,7 @@ package node
 
 import (
 	"concordat/ledger"
-	"concordat/node/conditions"
+	"concordat/node/host/conditions"
 	"concordat/node/nodeapi"
 	"concordat/node/serve/http/frontend"
 )

@@ -13,7 +13,7 @@ import (
 	"concordat/consensus/health"
 	"concordat/ledger/base/retry"
 	"concordat/ledger/chunk"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 	"concordat/node/serve/endpoints/operator"
 )
 

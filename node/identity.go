@@ -13,7 +13,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/attest"
 	"concordat/node/cluster/membership"
-	"concordat/node/config"
+	"concordat/node/host/config"
 )
 
 // nodeIdentity has the keys and certificates that a node makes for itself when it starts, and those

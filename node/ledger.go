@@ -15,7 +15,7 @@ import (
 	"concordat/ledger/txtime"
 	"concordat/node/cluster"
 	"concordat/node/cluster/membership"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/serve/http/frontend"
 	"concordat/node/storage/capacity"
 	"concordat/node/storage/snapshots"

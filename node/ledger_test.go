@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/node/budget"
-	"concordat/node/config"
+	"concordat/node/host/budget"
+	"concordat/node/host/config"
 	"concordat/tests/fixture"
 )
 

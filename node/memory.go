@@ -2,7 +2,7 @@ package node
 
 import (
 	"concordat/ledger/store"
-	"concordat/node/config"
+	"concordat/node/host/config"
 )
 
 // This file gives caches and stores their shares of the memory budget.

@@ -13,7 +13,7 @@ import (
 	"concordat/ledger/base/retry"
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/chunk"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 )
 
 // opposition.go tells consensus which other nodes this node's operator keeps from leading.

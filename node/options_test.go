@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"concordat/ledger/chunk"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/tests/fixture"
 )
 

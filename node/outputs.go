@@ -6,7 +6,7 @@ import (
 
 	"concordat/ledger/chunk"
 	"concordat/node/cluster/join"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 )
 
 // writeOutputs writes the files for operators and their tools. The addresses come last, so that a

@@ -14,7 +14,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/attest/virtual"
 	"concordat/node/cluster/boot"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 	"concordat/tests/fixture/ports"

@@ -14,7 +14,7 @@ import (
 	"concordat/node/attest"
 	"concordat/node/cluster"
 	"concordat/node/cluster/recovery"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/serve/endpoints"
 	"concordat/node/serve/history/index"
 	"concordat/node/serve/http/frontend"

@@ -11,7 +11,7 @@ import (
 
 	"concordat/ledger/base/retry"
 	"concordat/node/cluster/boot"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 )
 
 // Restarter runs the nodes of a process with command.type Auto, one after the other. Each has new

@@ -13,7 +13,7 @@ import (
 	"concordat/js-apps/runtime"
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 	"concordat/node/storage/capacity"
 )
 

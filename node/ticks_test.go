@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"concordat/ledger/keys"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/serve/endpoints"
 	"concordat/tests/fixture"
 )

@@ -13,7 +13,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/node/cluster"
-	"concordat/node/conditions"
+	"concordat/node/host/conditions"
 	"concordat/node/serve/endpoints"
 	"concordat/node/serve/endpoints/operator"
 	"concordat/node/serve/history"

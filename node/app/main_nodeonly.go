@@ -5,7 +5,7 @@ package app
 import (
 	"os"
 
-	"concordat/node/run"
+	"concordat/node/host/run"
 	"concordat/node/serve/endpoints/native"
 )
 

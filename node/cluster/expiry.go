@@ -9,7 +9,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
-	"concordat/node/conditions"
+	"concordat/node/host/conditions"
 	"concordat/node/nodeapi"
 )
 

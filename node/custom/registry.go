@@ -25,7 +25,7 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/node/app"
-	"concordat/node/budget"
+	"concordat/node/host/budget"
 	"concordat/node/serve/endpoints/js"
 	"concordat/node/serve/endpoints/native"
 	"concordat/node/serve/http/frontend"

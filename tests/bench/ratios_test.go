@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/tests/bench/peers"
 	"concordat/tests/fixture"
 )

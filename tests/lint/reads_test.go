@@ -19,7 +19,7 @@ var mayReadWhole = []string{
 	"node/attest/snp/chain.go", // embedded files
 	// files of the kernel
 	"node/attest/device/tsm.go", "node/attest/platform/cvm.go", "node/attest/platform/platform.go",
-	"node/budget/limit.go", "node/oslimits/read.go", "node/run/swap.go",
+	"node/host/budget/limit.go", "node/host/oslimits/read.go", "node/host/run/swap.go",
 }
 
 // A wrong name, as that of a disk image, must be an error and not the end of the memory.

@@ -24,7 +24,7 @@ func allMatches(t *testing.T, name, pattern string) [][]string {
 
 // ownVersion returns the version that the next release is going to have, or that this commit has.
 func ownVersion(t *testing.T) string {
-	return firstMatch(t, "node/run/run.go", `^const Version = "([\d.]+)`)
+	return firstMatch(t, "node/host/run/run.go", `^const Version = "([\d.]+)`)
 }
 
 // The first heading is the version at hand, which cannot name its own commit.

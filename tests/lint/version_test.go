@@ -21,7 +21,7 @@ func firstMatch(t *testing.T, name, pattern string) string {
 }
 
 func TestAllPartsHaveOneVersion(t *testing.T) {
-	version := firstMatch(t, "node/run/run.go", `^const Version = "(\d+\.\d+\.\d+(?:-dev)?)"$`)
+	version := firstMatch(t, "node/host/run/run.go", `^const Version = "(\d+\.\d+\.\d+(?:-dev)?)"$`)
 	for _, place := range []struct{ file, pattern, want string }{
 		{"package.json", `^  "version": "(.*)"`, version},
 		{"node/client/typescript/package.json", `^  "version": "(.*)"`, version},

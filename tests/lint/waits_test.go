@@ -45,7 +45,7 @@ var reviewed = map[string]string{
 // The rule is at kv.Hook. A failure shows one chain of calls. If that cannot happen because two
 // callers share a function that takes a callback, give one of them its own.
 func TestNothingWaitsUnderTheReplicasLock(t *testing.T) {
-	g := loadCallGraph(t, "./node/run")
+	g := loadCallGraph(t, "./node/host/run")
 	roots := g.calledByRaft(t)
 	for _, name := range neverWait {
 		roots = append(roots, g.find(t, name))

@@ -19,7 +19,7 @@ import (
 	"testing"
 
 	"concordat/node/attest/dcap"
-	guest "concordat/node/machine"
+	guest "concordat/node/host/machine"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/image"
 	"concordat/tests/fixture"

@@ -21,7 +21,7 @@ import (
 	"github.com/google/go-tpm/tpm2/transport"
 
 	"concordat/node/attest/azure"
-	first "concordat/node/machine"
+	first "concordat/node/host/machine"
 	"concordat/node/tools/image"
 	"concordat/node/tools/vm"
 	"concordat/tests/device"

@@ -22,7 +22,7 @@ import (
 
 	"concordat/js-apps/runtime/region"
 	"concordat/node/app"
-	"concordat/node/builtins"
+	"concordat/node/host/builtins"
 	"concordat/node/tools/cli"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/engine"

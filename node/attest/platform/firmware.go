@@ -10,7 +10,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/firmware"
 	"concordat/node/attest/snp"
-	"concordat/node/manual"
+	"concordat/node/host/manual"
 )
 
 // firmwareOnlyVendors are the clouds whose SEV-SNP machines measure only their firmware, by the

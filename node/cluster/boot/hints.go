@@ -12,7 +12,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/chunk"
 	"concordat/node/cluster/transfer/catchup"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 )
 
 const maxHintsBytes = 16 << 10

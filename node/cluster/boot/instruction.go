@@ -16,7 +16,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 )
 
 // InstructionName is the name of the file, beside command.service_certificate_file.

@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 )
 
 // memoName is that of the file, beside command.service_certificate_file.

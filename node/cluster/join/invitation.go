@@ -23,7 +23,7 @@ import (
 	"concordat/ledger/base/dial"
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 )
 
 // proposalDoc has the parts of a proposal that are written here.

@@ -19,7 +19,7 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 	"concordat/node/attest"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 )
 
 // ErrRefused is returned when no file of the folder has the secret, or the file cannot be used.

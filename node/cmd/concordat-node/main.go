@@ -9,8 +9,8 @@ package main
 import (
 	"os"
 
-	"concordat/node/builtins"
-	"concordat/node/run"
+	"concordat/node/host/builtins"
+	"concordat/node/host/run"
 )
 
 func main() {

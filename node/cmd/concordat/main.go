@@ -5,7 +5,7 @@ package main
 
 import (
 	"concordat/node/app"
-	"concordat/node/builtins"
+	"concordat/node/host/builtins"
 )
 
 func main() { app.Offer("concordat", builtins.All()...) }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"concordat/node/budget"
+	"concordat/node/host/budget"
 )
 
 const (

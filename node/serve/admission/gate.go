@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/node/budget"
+	"concordat/node/host/budget"
 )
 
 // Gate admits requests to one backlog. It is safe for concurrent use.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/node/budget"
+	"concordat/node/host/budget"
 	"concordat/tests/fixture"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/node/budget"
+	"concordat/node/host/budget"
 )
 
 // One caller keeps as many votes of 16 KiB under way as it may. The link carries 625 kB/s,

@@ -18,7 +18,7 @@ import (
 	"concordat/ledger/answer"
 	"concordat/ledger/disclosure"
 	"concordat/ledger/refusal"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 	"concordat/node/serve/http/frontend"
 	"concordat/node/serve/timeline"
 )

@@ -12,7 +12,7 @@ import (
 	"concordat/governance/orgcert"
 	"concordat/governance/tables"
 	"concordat/ledger/base/jsondoc"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/serve/http/frontend"
 	"concordat/node/serve/http/server"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/node/config"
+	"concordat/node/host/config"
 	_ "concordat/tests/fixture/watchdog"
 )
 

@@ -6,7 +6,7 @@ import (
 	"runtime"
 
 	"concordat/js-apps/onnx"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/serve/models"
 )
 

@@ -3,7 +3,7 @@ package endpoints
 import (
 	"testing"
 
-	"concordat/node/config"
+	"concordat/node/host/config"
 )
 
 func TestModelsLeaveConsensusHalfOfTheProcessors(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/base/atomicfile"
 	"concordat/ledger/chunk"
 	"concordat/ledger/sealed"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 )
 
 // fileStore is the folder of sealed files.

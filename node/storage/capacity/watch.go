@@ -24,7 +24,7 @@ import (
 
 	"concordat/ledger/base/retry"
 	"concordat/ledger/base/silence"
-	"concordat/node/conditions"
+	"concordat/node/host/conditions"
 	"concordat/node/nodeapi"
 )
 

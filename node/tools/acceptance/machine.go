@@ -16,7 +16,7 @@ import (
 	"syscall"
 
 	"concordat/ledger/base/retry"
-	guest "concordat/node/machine"
+	guest "concordat/node/host/machine"
 	"concordat/node/tools/founding"
 	"concordat/node/tools/tamper"
 )

@@ -13,7 +13,7 @@ import (
 	"concordat/node/attest"
 	"concordat/node/client"
 	"concordat/node/cluster/membership"
-	"concordat/node/metrics"
+	"concordat/node/host/metrics"
 	"concordat/node/tools/founding"
 	"concordat/node/tools/image"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"concordat/ledger/base/retry"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 )
 
 // writer.go lets one run at a time write a backup. Neither store keeps anything that a killed run

@@ -22,7 +22,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger/base/escape"
 	"concordat/node/attest/platform"
-	"concordat/node/run"
+	"concordat/node/host/run"
 	"concordat/node/tools/review"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"concordat/governance/action"
 	"concordat/governance/constitution"
-	"concordat/node/run"
+	"concordat/node/host/run"
 	"concordat/tests/fixture"
 )
 

@@ -1,6 +1,6 @@
 // Package cli is the command line. It reads flags, files and the environment, calls the packages
 // that do the work, and turns their results into text or JSON and an exit code. Only this package,
-// those below it, node/run and main read flags and the environment.
+// those below it, node/host/run and main read flags and the environment.
 package cli
 
 import (
@@ -14,7 +14,7 @@ import (
 
 	evidence "concordat/node/attest"
 	"concordat/node/attest/platform"
-	"concordat/node/manual"
+	"concordat/node/host/manual"
 	"concordat/node/serve/endpoints/native"
 	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/backup"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/node/run"
+	"concordat/node/host/run"
 	"concordat/node/tools/dev"
 )
 

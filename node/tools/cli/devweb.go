@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/tools/dev"
 	"concordat/node/tools/sandbox"
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/ledger/base/retry"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/manifest"
 )

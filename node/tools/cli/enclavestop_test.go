@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 	"concordat/tests/fixture"
 )
 

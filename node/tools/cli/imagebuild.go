@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/base/textfile"
 	"concordat/node/attest/dcap"
-	"concordat/node/machine"
+	"concordat/node/host/machine"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/image"
 )

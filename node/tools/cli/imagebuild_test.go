@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/node/machine"
+	"concordat/node/host/machine"
 	"concordat/tests/fixture"
 )
 

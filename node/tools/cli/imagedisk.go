@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/ledger/base/escape"
-	"concordat/node/config"
-	"concordat/node/machine"
-	"concordat/node/manual"
+	"concordat/node/host/config"
+	"concordat/node/host/machine"
+	"concordat/node/host/manual"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/vm"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/ledger/base/escape"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/image"
 	"concordat/node/tools/vm"

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/node/config"
-	"concordat/node/run"
+	"concordat/node/host/config"
+	"concordat/node/host/run"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/operate"
 )

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/tools/auditreport"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/gov"

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/node/client"
-	"concordat/node/manual"
+	"concordat/node/host/manual"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/proxy"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/js-apps/runtime/region"
-	"concordat/node/run"
+	"concordat/node/host/run"
 	"concordat/node/tools/explorer"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"concordat/ledger/base/silence"
 	"concordat/node/client"
-	"concordat/node/metrics"
+	"concordat/node/host/metrics"
 	"concordat/node/tools/roster"
 )
 

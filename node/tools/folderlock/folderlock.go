@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"concordat/ledger/base/retry"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 )
 
 const interval = 100 * time.Millisecond

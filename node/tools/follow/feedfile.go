@@ -15,7 +15,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
 	"concordat/ledger/chunk"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 )
 
 // Append writes a feed to a file until the context or the follower ends. If the file has or had

@@ -44,7 +44,7 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/witness"
 	"concordat/node/attest"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 )
 
 // Names in the folder.

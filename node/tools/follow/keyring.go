@@ -19,7 +19,7 @@ import (
 	"concordat/ledger/cose"
 	"concordat/ledger/keyring"
 	"concordat/ledger/kv"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/tools/backup"
 	"concordat/node/tools/follow/alert"
 	"concordat/node/tools/ownnode"

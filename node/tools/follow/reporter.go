@@ -15,7 +15,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
 	"concordat/ledger/kv"
-	"concordat/node/metrics"
+	"concordat/node/host/metrics"
 	"concordat/node/tools/follow/alert"
 	"concordat/node/tools/follow/internal/core"
 )

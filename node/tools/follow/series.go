@@ -1,8 +1,8 @@
 package follow
 
 import (
-	"concordat/node/metrics"
-	"concordat/node/outputs"
+	"concordat/node/host/metrics"
+	"concordat/node/host/outputs"
 )
 
 // DescribeSeries returns the names, labels and help texts of a follower's series.

@@ -14,7 +14,7 @@ import (
 	"concordat/governance/electorate"
 	"concordat/ledger"
 	"concordat/ledger/keyring"
-	"concordat/node/metrics"
+	"concordat/node/host/metrics"
 	"concordat/node/tools/follow/alert"
 	"concordat/node/tools/ownnode"
 )

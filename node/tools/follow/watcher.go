@@ -14,7 +14,7 @@ import (
 	"concordat/ledger/merkle"
 	"concordat/ledger/witness"
 	"concordat/node/client"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 	"concordat/node/tools/backup"
 	"concordat/node/tools/follow/alert"
 	"concordat/node/tools/followerkeys"

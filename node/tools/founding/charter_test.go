@@ -10,7 +10,7 @@ import (
 	"concordat/governance/constitution"
 	"concordat/node/attest/platform"
 	"concordat/node/client/profile"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/tests/fixture"
 )
 

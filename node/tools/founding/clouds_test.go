@@ -8,7 +8,7 @@ import (
 	"concordat/node/attest"
 	"concordat/node/attest/platform"
 	"concordat/node/client"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/tests/fixture"
 )
 

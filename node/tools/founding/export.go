@@ -18,7 +18,7 @@ import (
 
 	"concordat/node/client/profile"
 	"concordat/node/cluster/transfer/catchup"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/tools/attempts"
 	"concordat/node/tools/followerkeys"
 )

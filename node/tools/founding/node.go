@@ -19,7 +19,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/attest/platform"
 	"concordat/node/cluster/boot"
-	"concordat/node/config"
+	"concordat/node/host/config"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/node/conditions"
+	"concordat/node/host/conditions"
 	"concordat/node/nodeapi"
 	"concordat/node/serve/http/frontend"
 	"concordat/node/serve/http/server"

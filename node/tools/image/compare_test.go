@@ -129,7 +129,7 @@ func TestAnImageNeedsTheMaskedEngine(t *testing.T) {
 	check := func(replacement string) error {
 		info := "GOAMD64=v1\ndep\tmodernc.org/libquickjs\tv0.14.0" + replacement
 		program := fakeProgram("go1.26.1", info, elf.PT_NULL)
-		return CheckNodeOnly(append(program, "\x00concordat/node/machine."...))
+		return CheckNodeOnly(append(program, "\x00concordat/node/host/machine."...))
 	}
 	fixture.Check(t, check("\n=>\t./.cache/engine/libquickjs-masked\t(devel)\t"))
 	fixture.Fails(t, check("\n=>\t./.cache/engine/libquickjs\t(devel)\t"), "lacks the masked")

@@ -49,7 +49,7 @@ func CheckNodeOnly(program []byte) error {
 	switch {
 	case has("node/tools/cli"):
 		return errors.New("the program has the tools of the command line: take concordat-node, or build your application with -tags nodeonly")
-	case !has("node/machine"):
+	case !has("node/host/machine"):
 		return errors.New("the program cannot be a machine's first process: take concordat-node, or an application that is built with this version")
 	}
 	if _, settings, _ := describeProgram(program); !strings.HasSuffix(settings, maskedEngine) {

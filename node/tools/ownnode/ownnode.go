@@ -23,7 +23,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/kv"
 	"concordat/node/client/shortcut"
-	"concordat/node/config"
+	"concordat/node/host/config"
 )
 
 // ConfigFile is the node's configuration in an organisation's folder.

@@ -9,7 +9,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/attest/platform"
 	"concordat/node/client/profile"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/tools/founding"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"

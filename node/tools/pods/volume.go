@@ -22,7 +22,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/client/profile"
 	"concordat/node/cluster/boot"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/tools/attempts"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/followerkeys"

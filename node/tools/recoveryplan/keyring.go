@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/keyring"
 	"concordat/ledger/kv"
 	"concordat/ledger/witness"
-	"concordat/node/config"
+	"concordat/node/host/config"
 )
 
 // Keyring is the keyring that a ledger needs.

@@ -19,7 +19,7 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/sealed"
 	"concordat/node/client"
-	"concordat/node/config"
+	"concordat/node/host/config"
 )
 
 // Model is a version of a model that members voted in.

@@ -18,8 +18,8 @@ import (
 	"strings"
 	"time"
 
-	"concordat/node/config"
-	"concordat/node/manual"
+	"concordat/node/host/config"
+	"concordat/node/host/manual"
 )
 
 // descriptions has a line "key | class | default | meaning" for each key with an effect. The

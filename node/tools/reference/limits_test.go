@@ -26,7 +26,7 @@ import (
 	"concordat/ledger/proof"
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/serve/auth/jwks"
 	"concordat/node/serve/history/index"
 	"concordat/node/serve/http/server"

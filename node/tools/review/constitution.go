@@ -13,7 +13,7 @@ import (
 	"concordat/governance/preview"
 	"concordat/ledger/base/diff"
 	"concordat/node/client"
-	"concordat/node/run"
+	"concordat/node/host/run"
 	"concordat/node/tools/constitutions"
 )
 

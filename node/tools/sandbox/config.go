@@ -6,7 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/tools/nodeproc"
 )
 

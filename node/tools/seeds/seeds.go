@@ -14,7 +14,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger/base/jsondoc"
 	"concordat/node/client"
-	"concordat/node/config"
+	"concordat/node/host/config"
 )
 
 const (

@@ -19,7 +19,7 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/padding"
 	"concordat/node/client/requestpad"
-	"concordat/node/metrics"
+	"concordat/node/host/metrics"
 	"concordat/node/serve/http/server"
 )
 

@@ -17,7 +17,7 @@ import (
 	"concordat/ledger"
 	"concordat/node/cluster/boot"
 	"concordat/node/cluster/recovery/lineage"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/founding"
 	"concordat/node/tools/pods"

@@ -18,7 +18,7 @@ import (
 	"concordat/ledger/base/atomicfile"
 	"concordat/ledger/base/textfile"
 	"concordat/node/attest/platform"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/followerkeys"
 	"concordat/node/tools/founding"

@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/chunk"
 	"concordat/node/cluster/boot"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/tools/founding"
 	"concordat/node/tools/pods"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"concordat/node/client/profile"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/tools/founding"
 	"concordat/tests/fixture"
 )

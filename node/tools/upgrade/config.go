@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"concordat/node/config"
+	"concordat/node/host/config"
 )
 
 // UnattendedConfig returns a node's configuration with what a recovery without people needs, and

@@ -8,7 +8,7 @@ import (
 
 	"concordat/governance/features"
 	"concordat/governance/tables"
-	"concordat/node/run"
+	"concordat/node/host/run"
 	"concordat/node/tools/nodeline"
 )
 

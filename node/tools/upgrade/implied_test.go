@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"concordat/governance/tables"
-	"concordat/node/run"
+	"concordat/node/host/run"
 	"concordat/node/tools/nodeline"
 	"concordat/tests/fixture"
 )

@@ -18,7 +18,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger/base/escape"
 	host "concordat/node/attest/platform"
-	"concordat/node/run"
+	"concordat/node/host/run"
 )
 
 // program is the code that the seats are to run.

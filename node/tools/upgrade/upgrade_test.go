@@ -14,7 +14,7 @@ import (
 	"concordat/governance/features"
 	"concordat/governance/tables"
 	"concordat/node/client"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/nodeapi"
 	"concordat/node/tools/constitutions"
 	"concordat/tests/fixture"

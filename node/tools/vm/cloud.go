@@ -14,8 +14,8 @@ import (
 	"strings"
 
 	"concordat/ledger/base/escape"
-	"concordat/node/config"
-	"concordat/node/machine"
+	"concordat/node/host/config"
+	"concordat/node/host/machine"
 )
 
 const mib, gib = 1 << 20, 1 << 30

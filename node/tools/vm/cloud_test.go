@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"concordat/node/machine"
+	"concordat/node/host/machine"
 	"concordat/tests/fixture"
 )
 

@@ -21,8 +21,8 @@ import (
 	"slices"
 
 	"concordat/ledger/base/textfile"
-	"concordat/node/config"
-	"concordat/node/machine"
+	"concordat/node/host/config"
+	"concordat/node/host/machine"
 )
 
 // MinDiskSize leaves a node room beside ext4's own structures.

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"concordat/ledger/base/escape"
-	"concordat/node/machine"
+	"concordat/node/host/machine"
 )
 
 const maxLineSize = 64 << 10

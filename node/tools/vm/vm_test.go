@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/node/machine"
+	"concordat/node/host/machine"
 	"concordat/node/tools/image"
 	"concordat/tests/fixture"
 )

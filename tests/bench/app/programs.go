@@ -5,7 +5,7 @@ import (
 
 	"concordat/node"
 	"concordat/node/app"
-	"concordat/node/builtins"
+	"concordat/node/host/builtins"
 	"concordat/tests/apps/logging"
 )
 

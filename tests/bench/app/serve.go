@@ -19,10 +19,10 @@ import (
 	"concordat/js-apps/runtime/image"
 	"concordat/node"
 	"concordat/node/attest/virtual"
-	"concordat/node/budget"
-	"concordat/node/config"
-	"concordat/node/outputs"
-	"concordat/node/run"
+	"concordat/node/host/budget"
+	"concordat/node/host/config"
+	"concordat/node/host/outputs"
+	"concordat/node/host/run"
 )
 
 // Environment variables of the node.

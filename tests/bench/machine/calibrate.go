@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"concordat/node/metrics"
+	"concordat/node/host/metrics"
 )
 
 // Calibration has the best times of the machine, in microseconds.

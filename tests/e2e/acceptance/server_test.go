@@ -22,7 +22,7 @@ import (
 	"concordat/node/attest/dcap"
 	"concordat/node/attest/platform"
 	"concordat/node/attest/snp"
-	"concordat/node/machine"
+	"concordat/node/host/machine"
 	"concordat/node/tools/cli"
 	"concordat/node/tools/image"
 	"concordat/node/tools/tamper"

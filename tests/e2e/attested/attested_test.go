@@ -24,7 +24,7 @@ import (
 	"concordat/node/attest/dcap"
 	"concordat/node/attest/pin"
 	"concordat/node/client"
-	"concordat/node/run"
+	"concordat/node/host/run"
 	"concordat/node/tools/cli"
 	"concordat/tests/device"
 	"concordat/tests/fixture"

@@ -21,8 +21,8 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"concordat/node/app"
-	"concordat/node/builtins"
 	"concordat/node/client"
+	"concordat/node/host/builtins"
 	services "concordat/tests/service"
 )
 

@@ -40,7 +40,7 @@ func TestScriptsRunUntilTheyNeedEGo(t *testing.T) {
 		{"tests/run/dev-enclave small --nodes 3", "", 3, notBuilt},
 		{"node/deploy/image-sgx medium", "", 3, notBuilt},
 		{"tests/run/enclave huge", "", 2, "want small, medium or large"},
-		{"tests/run/enclave small", "APP=node/run", 2, "want a package main"},
+		{"tests/run/enclave small", "APP=node/host/run", 2, "want a package main"},
 		{"tests/run/enclave small", "APP=missing", 2, "want the folder of a Go program"},
 		{"tests/run/enclave small", "KEY=missing", 2, "want the file of a private key"},
 		{"tests/run/enclave small", "AGAINST=missing", 2, "want another member's build.json"},

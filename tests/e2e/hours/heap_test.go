@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/node/budget"
+	"concordat/node/host/budget"
 	"concordat/tests/fixture"
 )
 

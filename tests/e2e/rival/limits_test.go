@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )

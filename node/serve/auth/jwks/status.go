@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"concordat/governance/jwtkeys"
-	"concordat/node/conditions"
+	"concordat/node/host/conditions"
 	"concordat/node/nodeapi"
 )
 

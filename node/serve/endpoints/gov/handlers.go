@@ -10,8 +10,8 @@ import (
 	"concordat/governance"
 	"concordat/governance/preview"
 	"concordat/ledger/cose"
-	"concordat/node/budget"
 	"concordat/node/cluster/recovery/readiness"
+	"concordat/node/host/budget"
 	"concordat/node/serve/auth/jwks"
 	"concordat/node/serve/http/frontend"
 )

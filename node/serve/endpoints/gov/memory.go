@@ -8,12 +8,12 @@ import (
 
 	"concordat/governance"
 	"concordat/js-apps/api"
-	"concordat/node/budget"
+	"concordat/node/host/budget"
 	"concordat/node/serve/http/frontend"
 	"concordat/node/serve/http/server"
 )
 
-// This file lets members take the memory for their scripts in turns (node/budget/DESIGN.md).
+// This file lets members take the memory for their scripts in turns (node/host/budget/DESIGN.md).
 
 const (
 	// turnTimeout is how long a script waits before it begins. That is several turns of others.

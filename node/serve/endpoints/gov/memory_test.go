@@ -7,7 +7,7 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/ledger"
-	"concordat/node/budget"
+	"concordat/node/host/budget"
 	"concordat/tests/fixture"
 )
 

@@ -20,7 +20,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/kv"
 	"concordat/ledger/padding"
-	"concordat/node/metrics"
+	"concordat/node/host/metrics"
 	"concordat/node/serve/endpoints/native"
 	"concordat/node/serve/http/frontend"
 )

@@ -13,7 +13,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/kv"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 	"concordat/node/serve/auth/policy"
 	"concordat/node/serve/endpoints/native"
 	"concordat/node/serve/history/index"

@@ -4,7 +4,7 @@ import (
 	"log/slog"
 
 	"concordat/ledger/base/clock"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 )
 
 // logScriptLine writes a script's output, with the tag that CCF's logs have. It bypasses the

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	counted "concordat/node/metrics"
+	counted "concordat/node/host/metrics"
 	"concordat/node/serve/http/frontend"
 )
 

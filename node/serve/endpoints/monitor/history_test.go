@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/node/metrics"
+	"concordat/node/host/metrics"
 	"concordat/node/serve/http/frontend"
 	"concordat/node/serve/http/server"
 	"concordat/tests/fixture"

@@ -2,8 +2,8 @@ package monitor
 
 import (
 	"concordat/ledger/kv"
-	"concordat/node/budget"
-	"concordat/node/metrics"
+	"concordat/node/host/budget"
+	"concordat/node/host/metrics"
 	"concordat/node/nodeapi"
 	"concordat/node/serve/endpoints/operator"
 	"concordat/node/storage/scrub"

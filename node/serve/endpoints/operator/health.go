@@ -7,7 +7,7 @@ import (
 
 	"concordat/consensus/core"
 	"concordat/consensus/health"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/nodeapi"
 	"concordat/node/serve/http/frontend"
 )

@@ -17,7 +17,7 @@ import (
 	"concordat/node/attest"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/recovery/election"
-	"concordat/node/conditions"
+	"concordat/node/host/conditions"
 	"concordat/node/serve/auth/jwks"
 	"concordat/node/serve/history"
 	"concordat/node/serve/history/index"

@@ -9,7 +9,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/node/cluster/recovery/election"
-	"concordat/node/config"
+	"concordat/node/host/config"
 )
 
 // Two more fields are shown while a ledger is being read, as in CCF.

@@ -14,7 +14,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/node/cluster/recovery/election"
-	"concordat/node/metrics"
+	"concordat/node/host/metrics"
 	"concordat/node/serve/auth/jwks"
 	"concordat/node/serve/http/frontend"
 	"concordat/node/storage/capacity"

@@ -29,7 +29,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
 	"concordat/ledger/store"
-	"concordat/node/manual"
+	"concordat/node/host/manual"
 )
 
 // Bounds. While the ledger is read, one batch of it is in memory too.

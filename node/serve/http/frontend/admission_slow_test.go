@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"concordat/node/budget"
+	"concordat/node/host/budget"
 	"concordat/tests/fixture"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"concordat/ledger/refusal"
-	"concordat/node/budget"
+	"concordat/node/host/budget"
 	"concordat/node/serve/http/server"
 	"concordat/tests/fixture"
 )

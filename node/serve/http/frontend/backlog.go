@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"concordat/ledger/kv"
-	"concordat/node/budget"
+	"concordat/node/host/budget"
 )
 
 // This file makes turns go round by caller. A new ticket that clashes with an earlier one of its

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"concordat/ledger/kv"
-	"concordat/node/budget"
+	"concordat/node/host/budget"
 	"concordat/node/serve/http/server"
 	"concordat/tests/fixture"
 )

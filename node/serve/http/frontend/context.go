@@ -11,7 +11,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/kv"
 	"concordat/ledger/padding"
-	"concordat/node/metrics"
+	"concordat/node/host/metrics"
 	"concordat/node/serve/http/server"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"concordat/js-apps/events"
 	"concordat/ledger"
-	"concordat/node/metrics"
+	"concordat/node/host/metrics"
 	"concordat/node/serve/http/server"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"unicode/utf8"
 
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 )
 
 // This file leaves a trace of each unexpected failure of an endpoint (docs/spec/http.md,

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"concordat/ledger/kv"
-	"concordat/node/budget"
+	"concordat/node/host/budget"
 )
 
 // This file learns which hot key the requests of an endpoint will conflict over, so that they can

@@ -9,7 +9,7 @@ import (
 	"concordat/js-apps/jobs"
 	"concordat/ledger"
 	"concordat/ledger/refusal"
-	"concordat/node/metrics"
+	"concordat/node/host/metrics"
 	"concordat/node/serve/http/server"
 )
 

@@ -13,7 +13,7 @@ import (
 	"concordat/ledger/answer"
 	"concordat/ledger/padding"
 	"concordat/ledger/refusal"
-	"concordat/node/budget"
+	"concordat/node/host/budget"
 	"concordat/node/serve/http/server"
 	"concordat/tests/fixture"
 )

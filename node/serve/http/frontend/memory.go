@@ -9,7 +9,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/kv"
-	"concordat/node/budget"
+	"concordat/node/host/budget"
 )
 
 // This file draws a request's memory from the node's budget. A run never waits for memory. If a

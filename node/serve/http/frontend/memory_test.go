@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"concordat/node/budget"
+	"concordat/node/host/budget"
 	"concordat/node/serve/http/server"
 	"concordat/tests/fixture"
 )

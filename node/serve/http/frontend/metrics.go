@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"time"
 
-	"concordat/node/conditions"
-	"concordat/node/metrics"
+	"concordat/node/host/conditions"
+	"concordat/node/host/metrics"
 	"concordat/node/serve/http/server"
 )
 

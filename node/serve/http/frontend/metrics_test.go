@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/node/metrics"
+	"concordat/node/host/metrics"
 	"concordat/tests/fixture"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"concordat/ledger/kv"
-	"concordat/node/budget"
+	"concordat/node/host/budget"
 )
 
 // turnQueues decides which of the requests that conflicted may run. It has no lock and no clock:

@@ -13,7 +13,7 @@ import (
 	"concordat/ledger/base/clock"
 	"concordat/ledger/receipt"
 	"concordat/ledger/refusal"
-	"concordat/node/metrics"
+	"concordat/node/host/metrics"
 	"concordat/node/serve/http/server"
 )
 

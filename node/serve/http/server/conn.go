@@ -7,7 +7,7 @@ import (
 	"net"
 	"time"
 
-	"concordat/node/metrics"
+	"concordat/node/host/metrics"
 )
 
 // conn is one HTTP/1.1 connection. All fields belong to its goroutine, which loops through:

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 )
 
 // Authority says which certificate an interface presents.

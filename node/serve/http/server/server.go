@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 )
 
 // Config has what a Server needs beside its interfaces.

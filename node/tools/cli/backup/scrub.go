@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/node/client"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"

@@ -19,7 +19,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
-	"concordat/node/run"
+	"concordat/node/host/run"
 	"concordat/node/tools/backup"
 )
 

@@ -7,7 +7,7 @@ import (
 	"io"
 	"os"
 
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 )
 
 // DetachLog puts an outputs.Log below standard error, and returns it. Call it before other

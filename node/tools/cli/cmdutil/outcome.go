@@ -9,7 +9,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/node/client"
-	"concordat/node/run"
+	"concordat/node/host/run"
 )
 
 // outcome.go keeps commands from inviting a retry that could do their work twice.

@@ -14,7 +14,7 @@ import (
 	"concordat/governance/snpfloor"
 	"concordat/ledger/base/escape"
 	"concordat/node/attest/platform"
-	"concordat/node/manual"
+	"concordat/node/host/manual"
 	"concordat/node/tools/founding"
 )
 

@@ -18,7 +18,7 @@ import (
 	"concordat/node/attest/platform"
 	"concordat/node/client/credential"
 	"concordat/node/client/profile"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/founding"

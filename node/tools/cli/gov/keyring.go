@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/cose"
 	"concordat/ledger/keyring"
 	"concordat/node/client"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/node/client/profile"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/tools/cli/cmdutil"
 	joining "concordat/node/tools/cli/founding"
 	"concordat/node/tools/cli/recovery"

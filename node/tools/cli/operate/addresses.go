@@ -8,7 +8,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"concordat/node/config"
+	"concordat/node/host/config"
 )
 
 // checkAddresses compares where the node listens with where others look for it. Its findings are

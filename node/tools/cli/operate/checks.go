@@ -14,8 +14,8 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/attest/fetch"
 	"concordat/node/attest/platform"
-	"concordat/node/config"
-	"concordat/node/oslimits"
+	"concordat/node/host/config"
+	"concordat/node/host/oslimits"
 	"concordat/node/storage/capacity"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"concordat/ledger/keys"
 	"concordat/node/attest/platform"
-	"concordat/node/config"
-	"concordat/node/oslimits"
+	"concordat/node/host/config"
+	"concordat/node/host/oslimits"
 	"concordat/node/storage/capacity"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"

@@ -20,7 +20,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/client/profile"
 	"concordat/node/cluster/transfer/catchup"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/ownnode"
 	"concordat/node/tools/seeds"

@@ -5,7 +5,7 @@ package operate
 import (
 	"context"
 
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/tools/founding"
 )
 

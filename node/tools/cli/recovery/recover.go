@@ -5,7 +5,7 @@ package recovery
 import (
 	"github.com/spf13/cobra"
 
-	"concordat/node/manual"
+	"concordat/node/host/manual"
 	"concordat/node/tools/cli/cmdutil"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"concordat/ledger/base/retry"
-	"concordat/node/run"
+	"concordat/node/host/run"
 )
 
 const (

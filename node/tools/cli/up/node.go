@@ -15,7 +15,7 @@ import (
 	"concordat/ledger/base/retry"
 	"concordat/node/attest/platform"
 	"concordat/node/client"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/nodeproc"
 )

@@ -18,7 +18,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/node/client"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 	"concordat/node/tools/follow"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/ports"

@@ -19,10 +19,10 @@ import (
 	"concordat/node/attest"
 	"concordat/node/attest/device"
 	"concordat/node/attest/platform"
-	"concordat/node/budget"
-	"concordat/node/config"
-	"concordat/node/outputs"
-	_ "concordat/node/run/utc" // the host's time zone must not reach an application
+	"concordat/node/host/budget"
+	"concordat/node/host/config"
+	"concordat/node/host/outputs"
+	_ "concordat/node/host/run/utc" // the host's time zone must not reach an application
 	"concordat/node/serve/endpoints/native"
 	"concordat/node/serve/http/frontend"
 )

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"concordat/ledger/chunk"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 	"concordat/tests/fixture"
 )
 

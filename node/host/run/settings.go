@@ -15,7 +15,7 @@ import (
 
 	"concordat/ledger/base/escape"
 	"concordat/ledger/base/textfile"
-	"concordat/node/config"
+	"concordat/node/host/config"
 )
 
 // Flags has the values of a node's command line.

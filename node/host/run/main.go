@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"concordat/ledger/base/escape"
-	"concordat/node/machine"
-	"concordat/node/outputs"
+	"concordat/node/host/machine"
+	"concordat/node/host/outputs"
 )
 
 const helpText = `Runs a node from the JSON configuration of a CCF 7 node (YAML works too), until SIGINT, SIGTERM or SIGHUP.

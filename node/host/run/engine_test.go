@@ -6,7 +6,7 @@ import (
 
 	"concordat/js-apps/runtime"
 	"concordat/node/attest/platform"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/tests/device"
 	"concordat/tests/fixture"
 )

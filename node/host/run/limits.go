@@ -10,8 +10,8 @@ import (
 
 	"concordat/js-apps/runtime"
 	"concordat/js-apps/runtime/region"
-	"concordat/node/config"
-	"concordat/node/oslimits"
+	"concordat/node/host/config"
+	"concordat/node/host/oslimits"
 )
 
 // FitLimits returns the plan for a node with a configuration, if it ran in this process.

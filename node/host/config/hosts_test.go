@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/tests/fixture"
 )
 

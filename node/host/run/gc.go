@@ -9,7 +9,7 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 
-	"concordat/node/budget"
+	"concordat/node/host/budget"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"concordat/ledger/base/textfile"
-	"concordat/node/config"
+	"concordat/node/host/config"
 )
 
 // findDuplicateKeys returns the keys that an object of a JSON configuration has twice. YAML refuses

@@ -10,8 +10,8 @@ import (
 
 	"concordat/node"
 	"concordat/node/attest/platform"
-	"concordat/node/config"
-	"concordat/node/machine"
+	"concordat/node/host/config"
+	"concordat/node/host/machine"
 )
 
 var errNotConfidential = errors.New("this machine is not confidential: start it with SEV-SNP or TDX; or set attestation.platform to Virtual, which protects nothing")

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	"concordat/node/oslimits"
+	"concordat/node/host/oslimits"
 )
 
 // unknownMemory is assumed of a machine that tells nothing.

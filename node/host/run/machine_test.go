@@ -10,8 +10,8 @@ import (
 	"concordat/node/attest/device"
 	"concordat/node/attest/platform"
 	"concordat/node/cluster/boot"
-	"concordat/node/config"
-	"concordat/node/machine"
+	"concordat/node/host/config"
+	"concordat/node/host/machine"
 	"concordat/tests/fixture"
 )
 

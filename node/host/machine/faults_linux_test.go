@@ -52,7 +52,7 @@ func TestAFaultEndsAProcessOfTheMachine(t *testing.T) {
 	}
 }
 
-const faultsFile, firstFile = "node/machine/faults_linux.go", "node/machine/first_linux.go"
+const faultsFile, firstFile = "node/host/machine/faults_linux.go", "node/host/machine/first_linux.go"
 
 // mutations each leave a way to recover from a fault.
 var mutations = []mutant.Bug{

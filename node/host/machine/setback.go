@@ -15,7 +15,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/chunk"
 	"concordat/node/cluster/boot"
-	"concordat/node/outputs"
+	"concordat/node/host/outputs"
 )
 
 const (

@@ -142,7 +142,7 @@ func TestPathsStayInTheFolder(t *testing.T) {
 func TestTheDefaultFolderOfModelsIsConfined(t *testing.T) {
 	folder, n := Folder(t.TempDir()), startConfig()
 	n.Ledger.Directory = "."
-	fixture.Fails(t, folder.Confine(n), "models.directory: ../serve/models leads out")
+	fixture.Fails(t, folder.Confine(n), "models.directory: ../models leads out")
 	n.Models.Directory = "models"
 	fixture.Check(t, folder.Confine(n))
 }

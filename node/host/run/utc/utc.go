@@ -8,7 +8,7 @@ package utc
 import (
 	"time"
 
-	"concordat/node/run/utc/tzenv"
+	"concordat/node/host/run/utc/tzenv"
 )
 
 func init() {

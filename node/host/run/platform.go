@@ -17,7 +17,7 @@ import (
 	"concordat/node/attest/device"
 	"concordat/node/attest/fetch"
 	"concordat/node/attest/platform"
-	"concordat/node/config"
+	"concordat/node/host/config"
 )
 
 // Limits for requests to a server of collateral.

@@ -9,7 +9,7 @@ import (
 	"os"
 
 	"concordat/node"
-	"concordat/node/config"
+	"concordat/node/host/config"
 	"concordat/node/serve/endpoints"
 )
 
