@@ -14,7 +14,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/kv"
-	"concordat/node/tools/testbed"
+	"concordat/node/tools/develop/testbed"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/sample"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/node/tools/testbed"
+	"concordat/node/tools/develop/testbed"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/sample"
 )

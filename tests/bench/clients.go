@@ -15,7 +15,7 @@ import (
 
 	"concordat/ledger/keys"
 	"concordat/ledger/receipt"
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 	"concordat/tests/bench/commitpoll"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"concordat/ledger/keys"
 	"concordat/node/client"
-	"concordat/node/tools/load"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/load"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/bench/machine"
 	"concordat/tests/bench/peers"
 )

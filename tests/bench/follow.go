@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/node/tools/load"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/load"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/bench/machine"
 	"concordat/tests/bench/page"
 	"concordat/tests/bench/peers"

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 	"concordat/tests/bench/machine"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"concordat/node/serve/history"
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 )
 
 func historicalRequest(path, id string) []byte {

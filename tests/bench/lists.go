@@ -8,7 +8,7 @@ import (
 	"io"
 	"time"
 
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 	"concordat/tests/bench/app"
 	"concordat/tests/bench/machine"
 	"concordat/tests/bench/page"

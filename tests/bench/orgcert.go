@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"concordat/ledger/keys"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 )
 
 // measureOrgCert compares reads under org_cert with the same under user_cert, on open connections.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 	"concordat/tests/bench/app"
 	"concordat/tests/bench/page"
 )

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"concordat/ledger/answer"
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 )
 
 // measureProofs compares provable writes with committed writes that bring a receipt. Both have the

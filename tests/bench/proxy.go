@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"concordat/node/client"
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 	"concordat/tests/bench/machine"
 	"concordat/tests/bench/page"
 	"concordat/tests/sites"

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 	"concordat/tests/bench/machine"
 	"concordat/tests/bench/page"
 	"concordat/tests/bench/peers"

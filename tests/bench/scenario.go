@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 	"concordat/tests/bench/machine"
 	"concordat/tests/bench/peers"
 )

@@ -17,8 +17,8 @@ import (
 
 	"concordat/ledger/keys"
 	"concordat/ledger/receipt"
-	"concordat/node/tools/load"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/load"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/bench/app"
 	"concordat/tests/bench/machine"
 	"concordat/tests/robustness/cluster"

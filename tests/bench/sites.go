@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 	"concordat/tests/bench/page"
 	"concordat/tests/bench/peers"
 	"concordat/tests/sites"

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"concordat/ledger/answer"
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 	"concordat/tests/bench/machine"
 	"concordat/tests/bench/page"
 	"concordat/tests/bench/peers"

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"concordat/governance/constitution"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/compat/play"
 	"concordat/tests/compat/table"
 )

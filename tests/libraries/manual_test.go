@@ -136,7 +136,7 @@ func runDevPrograms(t *testing.T, programs []*program) {
 	const plain = "\"'); \\n \\ ${a} {b} `c` \"\"\""
 	const text = plain + "\n\u202e\u2028é😀."
 	s := startDev(t, "cp -r "+fixture.Root(t)+"/tests/libraries/testdata/echo app", "app")
-	module := fixture.File(t, fixture.Root(t), "node/tools/dev/web/programs.js")
+	module := fixture.File(t, fixture.Root(t), "node/tools/develop/dev/web/programs.js")
 	for _, p := range programs {
 		generator := languageOf[p.name].generator
 		if generator == "" {

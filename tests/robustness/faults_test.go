@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/robustness/load"
 )

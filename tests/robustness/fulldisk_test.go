@@ -17,7 +17,7 @@ import (
 
 	"concordat/node/client"
 	"concordat/node/storage/capacity"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/robustness/disk"

@@ -12,7 +12,7 @@ import (
 
 	"concordat/ledger/keys"
 	"concordat/node/client"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/robustness/cluster"
 )

@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 )
 
 // Sizes of values. The small one is that of the other benchmarks.

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 )
 
 // Flood is one user who writes as fast as a node answers. He does not wait for commits, and ignores

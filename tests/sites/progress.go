@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"concordat/ledger"
+	"concordat/node/tools/develop/load"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/load"
 )
 
 // get asks the organisation's node, from its own site.

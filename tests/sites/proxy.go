@@ -10,7 +10,7 @@ import (
 
 	"concordat/node/client"
 	"concordat/node/client/shortcut"
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 )
 
 // Library is a user's Go client for an organisation's node.

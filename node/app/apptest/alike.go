@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"concordat/node/app"
-	"concordat/node/tools/testbed"
+	"concordat/node/tools/develop/testbed"
 )
 
 // Observer is who tries to tell two scenarios apart. Each sees all that the one before it does.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"concordat/node/app"
-	"concordat/node/tools/testbed"
+	"concordat/node/tools/develop/testbed"
 )
 
 type (

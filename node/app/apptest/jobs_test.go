@@ -6,7 +6,7 @@ import (
 
 	"concordat/node/app"
 	"concordat/node/app/apptest"
-	"concordat/node/tools/testbed"
+	"concordat/node/tools/develop/testbed"
 	"concordat/tests/fixture"
 )
 

@@ -6,9 +6,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/js-apps/bundle"
-	"concordat/node/tools/appcheck"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/gov"
+	"concordat/node/tools/develop/appcheck"
 )
 
 func (a *app) appCmd() *cobra.Command {

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/scaffold"
+	"concordat/node/tools/develop/scaffold"
 )
 
 type appNewFlags struct {

@@ -8,9 +8,9 @@ import (
 	"concordat/js-apps/bundle"
 	"concordat/ledger/base/escape"
 	"concordat/ledger/padding"
-	"concordat/node/tools/appfolder"
-	"concordat/node/tools/appmanifest"
-	"concordat/node/tools/testbed"
+	"concordat/node/tools/develop/appfolder"
+	"concordat/node/tools/develop/appmanifest"
+	"concordat/node/tools/develop/testbed"
 )
 
 // appTestSizes is what `app test` has found out about the sizes of a confidential app.

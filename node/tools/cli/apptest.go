@@ -11,9 +11,9 @@ import (
 
 	"concordat/js-apps/bundle"
 	"concordat/ledger/base/escape"
-	"concordat/node/tools/appcheck"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/testrun"
+	"concordat/node/tools/develop/appcheck"
+	"concordat/node/tools/develop/testrun"
 )
 
 type appTestFlags struct {

@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/node/tools/appfolder"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/scaffold"
+	"concordat/node/tools/develop/appfolder"
+	"concordat/node/tools/develop/scaffold"
 )
 
 func (a *app) appUpdateCmd() *cobra.Command {

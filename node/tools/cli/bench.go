@@ -22,7 +22,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 )
 
 type benchApp struct{ *cmdutil.App }

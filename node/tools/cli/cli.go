@@ -30,8 +30,8 @@ import (
 	"concordat/node/tools/cli/systemd"
 	"concordat/node/tools/cli/up"
 	"concordat/node/tools/cli/web"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/node/tools/reference"
-	"concordat/node/tools/sandbox"
 )
 
 // Short names for parts of package cmdutil.

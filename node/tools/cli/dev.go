@@ -16,10 +16,10 @@ import (
 	"concordat/js-apps/banking"
 	"concordat/js-apps/bundle"
 	"concordat/node/client/credential"
-	"concordat/node/tools/appfolder"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/dev"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/appfolder"
+	"concordat/node/tools/develop/dev"
+	"concordat/node/tools/develop/sandbox"
 )
 
 // watchInterval is how often dev checks whether the app's folder changed.

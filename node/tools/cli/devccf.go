@@ -10,8 +10,8 @@ import (
 
 	"concordat/governance/constitution"
 	"concordat/node/tools/constitutions"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/node/tools/outguard"
-	"concordat/node/tools/sandbox"
 )
 
 // sandboxAliases are the flags of sandbox.sh that are other names for flags of dev.

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/dev"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/dev"
+	"concordat/node/tools/develop/sandbox"
 )
 
 type devJoinFlags struct {

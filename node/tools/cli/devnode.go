@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/node/host/run"
-	"concordat/node/tools/dev"
+	"concordat/node/tools/develop/dev"
 )
 
 // devNodeCmd runs a node that reports each request to `concordat dev`. It is a separate command. So

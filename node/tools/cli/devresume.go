@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 )
 
 // resumeDev runs the service of a workspace again. Its record fills in the flags that are left out.

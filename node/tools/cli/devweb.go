@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"concordat/node/host/config"
-	"concordat/node/tools/dev"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/dev"
+	"concordat/node/tools/develop/sandbox"
 )
 
 const (

@@ -16,8 +16,8 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/node/client/credential"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/dev"
-	"concordat/node/tools/dev/sourcemap"
+	"concordat/node/tools/develop/dev"
+	"concordat/node/tools/develop/dev/sourcemap"
 )
 
 type inspectFlags struct {

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"concordat/governance/action"
-	"concordat/node/tools/appfolder"
 	"concordat/node/tools/briefing"
+	"concordat/node/tools/develop/appfolder"
 )
 
 // actionForm is a form as a person filled it in: the text of each field.

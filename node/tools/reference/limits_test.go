@@ -30,8 +30,8 @@ import (
 	"concordat/node/serve/auth/jwks"
 	"concordat/node/serve/history/index"
 	"concordat/node/serve/http/server"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/node/tools/proxy"
-	"concordat/node/tools/sandbox"
 	"concordat/tests/fixture"
 )
 

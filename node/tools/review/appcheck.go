@@ -17,8 +17,8 @@ import (
 	"concordat/ledger/kv"
 	"concordat/node/client"
 	"concordat/node/nodeapi"
-	"concordat/node/tools/appcheck"
-	"concordat/node/tools/appmanifest"
+	"concordat/node/tools/develop/appcheck"
+	"concordat/node/tools/develop/appmanifest"
 )
 
 // appcheck.go is the check that all tools make before they sign a proposal or a yes. It runs on the

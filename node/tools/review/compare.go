@@ -12,8 +12,8 @@ import (
 	"concordat/ledger/base/diff"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/base/textfile"
-	"concordat/node/tools/appfolder"
 	"concordat/node/tools/constitutions"
+	"concordat/node/tools/develop/appfolder"
 )
 
 // Comparison says how the code of a proposal differs from a member's own build.

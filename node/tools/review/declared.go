@@ -11,7 +11,7 @@ import (
 	"concordat/js-apps/library"
 	"concordat/ledger/base/jsondoc"
 	"concordat/node/client"
-	"concordat/node/tools/appmanifest"
+	"concordat/node/tools/develop/appmanifest"
 )
 
 // Declarations are what the code of a proposed app declares, beside that of the present one.

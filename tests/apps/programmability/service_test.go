@@ -16,7 +16,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/app"
 	"concordat/node/client"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )

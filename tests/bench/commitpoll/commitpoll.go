@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"concordat/node/serve/history"
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 )
 
 // NewCaller makes a caller from a connection whose requests are writes. It sends one at a time, and

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 	_ "concordat/tests/fixture/watchdog"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 )
 
 // CometBFT is CometBFT with its own key-value application, and without a delay between blocks.

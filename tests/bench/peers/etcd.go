@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 	"concordat/tests/wan"
 )
 

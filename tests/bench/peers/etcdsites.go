@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 	"concordat/tests/wan"
 )
 

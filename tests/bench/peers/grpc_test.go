@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 	"concordat/tests/fixture"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/net/http2/hpack"
 
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 )
 
 // Immudb is immudb with signed states. Its replicas have no TLS: they cannot connect to a primary

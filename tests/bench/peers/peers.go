@@ -9,7 +9,7 @@ import (
 	"net"
 	"time"
 
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 )
 
 // Sizes of written data, as everywhere in this benchmark.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 )
 
 // Rqlite is rqlite with TLS for clients.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 	"concordat/tests/bench/machine"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"concordat/node/tools/load"
+	"concordat/node/tools/develop/load"
 )
 
 // Tessera is a transparency log on files, with a small server in this benchmark. It has one node.

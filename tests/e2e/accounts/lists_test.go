@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 	"concordat/tests/revision"

@@ -13,7 +13,7 @@ import (
 
 	"concordat/js-apps/bundle"
 	"concordat/ledger"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )

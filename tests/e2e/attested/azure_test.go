@@ -17,7 +17,7 @@ import (
 	"concordat/node/attest"
 	"concordat/node/attest/pin"
 	"concordat/node/client"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/device"
 	"concordat/tests/fixture"
 	"concordat/tests/service"

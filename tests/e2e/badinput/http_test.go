@@ -20,7 +20,7 @@ import (
 	"concordat/ledger/cose"
 	"concordat/ledger/keys"
 	"concordat/node/client"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )

@@ -102,7 +102,7 @@ func startDev(t *testing.T, args ...string) *devSession {
 		app:       filepath.Join(dir, "app"),
 		workspace: filepath.Join(dir, "workspace"),
 	}
-	fixture.Check(t, os.CopyFS(w.app, os.DirFS("../../../node/tools/dev/sourcemap/testdata/shop")))
+	fixture.Check(t, os.CopyFS(w.app, os.DirFS("../../../node/tools/develop/dev/sourcemap/testdata/shop")))
 	w.writeSource("dist/app.json", endpoints)
 	w.writeSource("dist/src/note.js", noteModule("first"))
 	w.cmd = exec.Command(service.Binary(t), append([]string{
@@ -170,7 +170,7 @@ func TestReload(t *testing.T) {
 	w.waitMatch(`is refused; the old one still answers: .*no app\.json here or in dist`)
 	w.expectResponse("second")
 	fixture.Check(t, os.CopyFS(filepath.Join(w.app, "dist"),
-		os.DirFS("../../../node/tools/dev/sourcemap/testdata/shop/dist")))
+		os.DirFS("../../../node/tools/develop/dev/sourcemap/testdata/shop/dist")))
 	w.writeSource("dist/src/note.js", noteModule("third"))
 	w.writeSource("dist/app.json", endpoints)
 	w.waitMatch(`^concordat dev: note\.js: deployed in `)

@@ -22,7 +22,7 @@ func TestErasureBeginsWithItsFirstUseAndOutlastsAResume(t *testing.T) {
 	t.Parallel()
 	dir, binary := t.TempDir(), service.Binary(t)
 	w := &devSession{T: t, app: filepath.Join(dir, "app"), workspace: filepath.Join(dir, "workspace")}
-	fixture.Check(t, os.CopyFS(w.app, os.DirFS("../../../node/tools/dev/sourcemap/testdata/shop")))
+	fixture.Check(t, os.CopyFS(w.app, os.DirFS("../../../node/tools/develop/dev/sourcemap/testdata/shop")))
 	w.writeSource("dist/app.json", endpoints)
 	w.writeSource("dist/src/note.js", noteModule("plain"))
 	authority := func() []byte { return fixture.File(t, w.workspace, "sandbox_common", "ca_cert.pem") }

@@ -63,7 +63,7 @@ func TestResume(t *testing.T) {
 	t.Parallel()
 	dir, binary := t.TempDir(), service.Binary(t)
 	w := &devSession{T: t, app: filepath.Join(dir, "app"), workspace: filepath.Join(dir, "workspace")}
-	fixture.Check(t, os.CopyFS(w.app, os.DirFS("../../../node/tools/dev/sourcemap/testdata/shop")))
+	fixture.Check(t, os.CopyFS(w.app, os.DirFS("../../../node/tools/develop/dev/sourcemap/testdata/shop")))
 	w.writeSource("dist/app.json", endpoints)
 	w.writeSource("dist/src/note.js", noteModule("first"))
 	refused := func(code int, text string, args ...string) {

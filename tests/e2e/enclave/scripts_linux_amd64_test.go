@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"testing"
 
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/e2e/enclave/standin"
 	"concordat/tests/fixture"
 	"concordat/tests/service"

@@ -15,7 +15,7 @@ import (
 
 	"concordat/js-apps/onnx/onnxtest"
 	"concordat/js-apps/onnx/tensor"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/e2e/enclave/standin"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"

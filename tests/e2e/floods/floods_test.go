@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"concordat/js-apps/runtime/region"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )

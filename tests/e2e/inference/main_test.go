@@ -17,7 +17,7 @@ import (
 	jsloans "concordat/js-apps/loans"
 	"concordat/js-apps/onnx/protocol"
 	"concordat/node/app"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/apps/loans"
 	"concordat/tests/fixture"
 	"concordat/tests/service"

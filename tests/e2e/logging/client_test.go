@@ -19,7 +19,7 @@ import (
 	"sync"
 
 	"concordat/ledger/cose"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"testing"
 
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )

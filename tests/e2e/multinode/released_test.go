@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"concordat/governance/constitution"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/revision"
 	"concordat/tests/service"

@@ -12,7 +12,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/receipt"
 	"concordat/node/app"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )

@@ -13,7 +13,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/receipt"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )

@@ -17,7 +17,7 @@ import (
 	"testing"
 
 	"concordat/node/client"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/revision"
 	"concordat/tests/service"

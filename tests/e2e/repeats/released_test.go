@@ -14,7 +14,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/answer"
 	"concordat/ledger/chunk"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/engine"
 	"concordat/tests/revision"

@@ -21,7 +21,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/keys"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/robustness/cluster"

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/robustness/history"

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"concordat/governance/constitution"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/service"

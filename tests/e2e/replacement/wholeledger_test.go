@@ -13,7 +13,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/service"

@@ -19,7 +19,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/padding"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/revision"
 	"concordat/tests/service"

@@ -15,7 +15,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/service"

@@ -17,7 +17,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/node/client"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )

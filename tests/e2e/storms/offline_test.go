@@ -13,7 +13,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/secret"
 	"concordat/ledger/share"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/service"

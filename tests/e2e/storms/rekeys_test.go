@@ -14,7 +14,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/receipt"
 	"concordat/node/client"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )

@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/cose"
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/ccf7"

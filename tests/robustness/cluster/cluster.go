@@ -1,7 +1,7 @@
 // Package cluster runs a service of several real nodes for tests that break it: processes of the
 // node's own binary, with real TLS, real files and real disks, over loopback. Every byte between
 // two nodes passes a proxy, and every node's disk is supervised; see the packages proxy and disk.
-// Package node/tools/sandbox does the consortium's part, as in `concordat dev`.
+// Package node/tools/develop/sandbox does the consortium's part, as in `concordat dev`.
 package cluster
 
 import (
@@ -19,7 +19,7 @@ import (
 	"concordat/governance/constitution"
 	"concordat/js-apps/bundle"
 	"concordat/node/client"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/robustness/disk"
 	"concordat/tests/robustness/proxy"
 	"concordat/tests/robustness/sick"

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 )
 
 // WhilePaused runs f while a process is paused, so that none of its files appears, disappears or is

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 )
 
 // replaceTimeout bounds the time for joining, the proposal and the catch-up of a new node.

@@ -10,7 +10,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/node/client"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/robustness/history"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"concordat/ledger/base/retry"
 	"concordat/node/client"
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/robustness/history"
 )
 

@@ -15,8 +15,8 @@ import (
 )
 
 // Members give a new node a certificate that begins a day earlier, because clocks differ
-// (node/tools/sandbox.ReplacementActions does that). Intel renews its collateral every day, so the
-// collateral is newer than that.
+// (node/tools/develop/sandbox.ReplacementActions does that). Intel renews its collateral every day,
+// so the collateral is newer than that.
 func TestANodeTrustedSinceYesterday(t *testing.T) {
 	q := fixture.Read(t, "attestation", "tdx/quote_v5.bin")
 	parsed, err := dcap.ParseQuote(q)

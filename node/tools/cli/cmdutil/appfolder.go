@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"concordat/js-apps/bundle"
-	"concordat/node/tools/appfolder"
+	"concordat/node/tools/develop/appfolder"
 )
 
 // ReadApp returns the app of a folder for a command that runs no script, and writes nothing there.

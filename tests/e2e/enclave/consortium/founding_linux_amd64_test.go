@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/e2e/enclave/standin"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"

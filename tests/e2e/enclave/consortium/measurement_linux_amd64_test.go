@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"concordat/node/tools/develop/sandbox"
 	"concordat/node/tools/manifest"
-	"concordat/node/tools/sandbox"
 	"concordat/tests/e2e/enclave/standin"
 	"concordat/tests/fixture"
 )

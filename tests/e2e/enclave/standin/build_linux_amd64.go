@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"testing"
 
-	"concordat/node/tools/sandbox"
+	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
