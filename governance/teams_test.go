@@ -12,7 +12,7 @@ import (
 	"concordat/governance/preview"
 	"concordat/governance/tables"
 	"concordat/ledger/kv"
-	"concordat/node/tools/constitutions"
+	"concordat/node/tools/govern/constitutions"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/team"
 )

@@ -18,7 +18,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
-	"concordat/node/tools/constitutions"
+	"concordat/node/tools/govern/constitutions"
 	"concordat/tests/fixture"
 )
 

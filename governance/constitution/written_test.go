@@ -9,7 +9,7 @@ import (
 
 	"concordat/governance/action"
 	"concordat/governance/constitution"
-	"concordat/node/tools/constitutions"
+	"concordat/node/tools/govern/constitutions"
 	"concordat/tests/fixture"
 	"concordat/tests/revision"
 )

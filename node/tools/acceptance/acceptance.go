@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/image"
 )
 

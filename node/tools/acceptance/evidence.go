@@ -11,7 +11,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/attest"
 	"concordat/node/client"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 // fetchUnverified gets a path from a node of any service, and returns the evidence that the node

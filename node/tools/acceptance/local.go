@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"concordat/node/attest/platform"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/image"
 	"concordat/node/tools/tamper"
 )

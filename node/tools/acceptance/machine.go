@@ -17,7 +17,7 @@ import (
 
 	"concordat/ledger/base/retry"
 	guest "concordat/node/host/machine"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/tamper"
 )
 

@@ -14,7 +14,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/cluster/membership"
 	"concordat/node/host/metrics"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/image"
 )
 

@@ -14,7 +14,7 @@ import (
 	"regexp"
 
 	"concordat/ledger/base/textfile"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 const secondMachine = "second"

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"concordat/governance/constitution"
-	"concordat/node/tools/constitutions"
 	"concordat/node/tools/develop/sandbox"
+	"concordat/node/tools/govern/constitutions"
 	"concordat/node/tools/outguard"
 )
 

@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/tests/fixture"
 )
 

@@ -20,7 +20,7 @@ import (
 	"concordat/node/tools/auditreport"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/gov"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/outguard"
 )
 

@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/witness"
 	"concordat/node/client"
-	"concordat/node/tools/attempts"
+	"concordat/node/tools/govern/attempts"
 )
 
 // ErrTurnedBack: a service does not continue what the organisation has seen.

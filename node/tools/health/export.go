@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"concordat/governance/tables"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 func (f *Facts) inForce() founding.InForce {

@@ -11,8 +11,8 @@ import (
 	"concordat/governance/electorate"
 	"concordat/governance/organisation"
 	"concordat/node/client"
-	"concordat/node/tools/consortium"
-	"concordat/node/tools/roster"
+	"concordat/node/tools/govern/consortium"
+	"concordat/node/tools/govern/roster"
 )
 
 // Consortium is what a service says of its members as a whole.

@@ -18,7 +18,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/cluster/recovery/readiness"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/roster"
+	"concordat/node/tools/govern/roster"
 )
 
 const readinessPath = "/gov/recovery/readiness"

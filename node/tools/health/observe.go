@@ -26,8 +26,8 @@ import (
 	"concordat/node/serve/scheduler"
 	"concordat/node/storage/scrub"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/founding"
-	"concordat/node/tools/roster"
+	"concordat/node/tools/govern/founding"
+	"concordat/node/tools/govern/roster"
 )
 
 // Target names the service and the member who asks.

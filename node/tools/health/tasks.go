@@ -15,7 +15,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/cluster/boot"
 	"concordat/node/nodeapi"
-	"concordat/node/tools/consortium"
+	"concordat/node/tools/govern/consortium"
 )
 
 // Seating is the response of GET /node/network/vacant_seats.

@@ -12,7 +12,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/cluster/boot"
 	"concordat/node/nodeapi"
-	"concordat/node/tools/roster"
+	"concordat/node/tools/govern/roster"
 )
 
 // Upgrade is what a node says of an upgrade, and what the code that may join adds to that.

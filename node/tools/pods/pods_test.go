@@ -10,7 +10,7 @@ import (
 	"concordat/node/attest/platform"
 	"concordat/node/client/profile"
 	"concordat/node/host/config"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )

@@ -20,7 +20,7 @@ import (
 
 	"concordat/ledger/base/textfile"
 	"concordat/node/attest/platform"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 // The keys of the Secret. Each is an archive, since a key cannot name a file in a folder.

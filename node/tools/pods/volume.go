@@ -23,10 +23,10 @@ import (
 	"concordat/node/client/profile"
 	"concordat/node/cluster/boot"
 	"concordat/node/host/config"
-	"concordat/node/tools/attempts"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/followerkeys"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/attempts"
+	"concordat/node/tools/govern/founding"
 )
 
 // Volume is the path of the folder of a pod or a unit, which has the layout of an organisation's.

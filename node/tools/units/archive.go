@@ -25,7 +25,7 @@ import (
 	"concordat/ledger/base/atomicfile"
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/chunk"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 // Role is a program of an organisation that has a unit, a user and a folder of its own.

@@ -19,7 +19,7 @@ import (
 	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/host/config"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/pods"
 )
 

@@ -21,7 +21,7 @@ import (
 	"concordat/node/host/config"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/followerkeys"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/pods"
 )
 

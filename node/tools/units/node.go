@@ -18,7 +18,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/node/cluster/boot"
 	"concordat/node/host/config"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/pods"
 )
 

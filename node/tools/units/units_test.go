@@ -9,7 +9,7 @@ import (
 
 	"concordat/node/client/profile"
 	"concordat/node/host/config"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/tests/fixture"
 )
 

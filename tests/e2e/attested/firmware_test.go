@@ -12,10 +12,10 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/node/attest"
-	"concordat/node/tools/console"
 	"concordat/node/tools/explorer"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/follow/alert"
+	"concordat/node/tools/govern/console"
 	"concordat/tests/device"
 	"concordat/tests/fixture"
 	"concordat/tests/service"

@@ -15,7 +15,7 @@ import (
 	"concordat/node/attest/snp"
 	"concordat/node/client"
 	"concordat/node/client/profile"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/tests/device"
 	"concordat/tests/fixture"
 	"concordat/tests/service"

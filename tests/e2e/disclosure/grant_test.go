@@ -16,7 +16,7 @@ import (
 	"concordat/governance/constitution"
 	"concordat/governance/tables"
 	"concordat/ledger/proof"
-	"concordat/node/tools/constitutions"
+	"concordat/node/tools/govern/constitutions"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )

@@ -18,7 +18,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/keys"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/manual"

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"concordat/governance/constitution"
-	founder "concordat/node/tools/founding"
+	founder "concordat/node/tools/govern/founding"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/team"

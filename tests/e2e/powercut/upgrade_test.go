@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"concordat/governance/constitution"
-	"concordat/node/tools/roster"
+	"concordat/node/tools/govern/roster"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/revision"

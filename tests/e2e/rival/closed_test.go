@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/service"

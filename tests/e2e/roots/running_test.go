@@ -7,8 +7,8 @@ import (
 	"regexp"
 	"testing"
 
-	"concordat/node/tools/console"
 	"concordat/node/tools/follow"
+	"concordat/node/tools/govern/console"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/service"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/manual"

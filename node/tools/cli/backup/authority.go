@@ -16,7 +16,7 @@ import (
 	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 // trustFile is the ca_cert.pem of a job, which may be the export's again at the next run.

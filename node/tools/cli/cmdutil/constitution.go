@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"concordat/governance/constitution"
-	"concordat/node/tools/constitutions"
+	"concordat/node/tools/govern/constitutions"
 )
 
 // ConstitutionForms says in a flag's help how a constitution is named.

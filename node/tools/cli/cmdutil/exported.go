@@ -13,7 +13,7 @@ import (
 
 	"concordat/node/client"
 	"concordat/node/client/profile"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 // ReadExportState returns nil unless the folder of a profile has an export. p may be nil.

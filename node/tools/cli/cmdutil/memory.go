@@ -16,8 +16,8 @@ import (
 	"concordat/ledger/witness"
 	"concordat/node/client"
 	"concordat/node/client/profile"
-	"concordat/node/tools/attempts"
 	"concordat/node/tools/follow"
+	"concordat/node/tools/govern/attempts"
 )
 
 // MemoryFlags names what a member's follower remembers, and the risks that the member accepts.

@@ -20,7 +20,7 @@ import (
 	"concordat/node/client/credential"
 	"concordat/node/client/profile"
 	"concordat/node/tools/followerkeys"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 const readerFlag = "reader-key"

@@ -34,7 +34,7 @@ import (
 	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 // followerGarbage is how many bytes of the heap may be garbage. A follower is meant for a small

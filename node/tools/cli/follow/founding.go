@@ -9,7 +9,7 @@ import (
 	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/founding"
-	folders "concordat/node/tools/founding"
+	folders "concordat/node/tools/govern/founding"
 )
 
 // foundedProfile returns the profile of a service that has opened. If the active one still has an

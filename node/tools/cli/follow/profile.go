@@ -11,7 +11,7 @@ import (
 	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 // sourcesOfProfile returns the sources to follow: the arguments, or else the profile's addresses.

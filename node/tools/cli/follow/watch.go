@@ -27,7 +27,7 @@ import (
 	"concordat/node/tools/follow"
 	"concordat/node/tools/follow/alert"
 	"concordat/node/tools/followerkeys"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 type watchFlags struct {

@@ -24,7 +24,7 @@ import (
 	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 // audit is a follower that reads one ledger once. It works beside the organisation's follower, and

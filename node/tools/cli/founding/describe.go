@@ -15,7 +15,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/node/attest/platform"
 	"concordat/node/host/manual"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 // The lines that start the node whose folder init service or join wrote.

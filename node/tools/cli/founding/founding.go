@@ -1,5 +1,5 @@
 // Package founding is `concordat init` and `concordat join`. It reads flags and prints results;
-// node/tools/founding does the work.
+// node/tools/govern/founding does the work.
 package founding
 
 import (
@@ -21,7 +21,7 @@ import (
 	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 type app struct{ *cmdutil.App }

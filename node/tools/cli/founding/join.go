@@ -13,7 +13,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/node/client/credential"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 // joinTimeout is how long join waits for the founder's node without --wait: enough for one that is

@@ -20,7 +20,7 @@ import (
 	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/seeds"
 )
 

@@ -14,7 +14,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/keys"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )

@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"concordat/node/attest/platform"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 // listLacks returns one sentence for each protection that a service will not have.

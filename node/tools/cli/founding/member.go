@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 func (a app) memberCmd() *cobra.Command {

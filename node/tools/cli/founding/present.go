@@ -11,7 +11,7 @@ import (
 	"concordat/governance/constitution"
 	"concordat/governance/organisation"
 	"concordat/node/attest"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 // presentView is what `join URL` prints as JSON.

@@ -21,7 +21,7 @@ import (
 	"concordat/node/host/outputs"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 // Rebuild says how to rebuild the working folder.

@@ -14,8 +14,8 @@ import (
 	"concordat/node/attest/virtual"
 	"concordat/node/serve/endpoints/native"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/constitutions"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/constitutions"
+	"concordat/node/tools/govern/founding"
 )
 
 type serviceFlags struct {

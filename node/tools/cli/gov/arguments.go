@@ -8,7 +8,7 @@ import (
 	"concordat/governance/action"
 	"concordat/ledger/base/diff"
 	"concordat/ledger/base/escape"
-	"concordat/node/tools/review"
+	"concordat/node/tools/govern/review"
 )
 
 // What `gov show` prints of the arguments of one proposal without --full. Code is not among it.

@@ -6,7 +6,7 @@ import (
 	"concordat/governance/action"
 	"concordat/governance/preview"
 	"concordat/node/client"
-	"concordat/node/tools/consortium"
+	"concordat/node/tools/govern/consortium"
 	"concordat/tests/fixture"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"concordat/node/client"
-	"concordat/node/tools/review"
+	"concordat/node/tools/govern/review"
 )
 
 // checkProposal looks for what the service would not refuse. name says where the proposal is from.

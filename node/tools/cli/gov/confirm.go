@@ -7,7 +7,7 @@ import (
 
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/review"
+	"concordat/node/tools/govern/review"
 )
 
 // confirmYes shows the serious warnings before a ballot that may count as yes. At a terminal it

@@ -9,8 +9,8 @@ import (
 
 	"concordat/governance/constitution"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/constitutions"
-	"concordat/node/tools/upgrade"
+	"concordat/node/tools/govern/constitutions"
+	"concordat/node/tools/govern/upgrade"
 )
 
 func (a app) constitutionCmd() *cobra.Command {

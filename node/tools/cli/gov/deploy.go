@@ -8,7 +8,7 @@ import (
 	"concordat/js-apps/bundle"
 	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 // DeployCommand returns `concordat app deploy`.

@@ -8,7 +8,7 @@ import (
 	"concordat/governance/action"
 	"concordat/ledger/base/textfile"
 	"concordat/node/client"
-	"concordat/node/tools/constitutions"
+	"concordat/node/tools/govern/constitutions"
 )
 
 const proposalShapeHint = `a proposal is {"actions":[{"name":…,"args":{…}}]}; ` +

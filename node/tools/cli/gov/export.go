@@ -10,7 +10,7 @@ import (
 	"concordat/governance/action"
 	"concordat/governance/tables"
 	"concordat/node/client"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 // adviseExport speaks for the working folder. `concordat status` repeats it until it is done.

@@ -11,7 +11,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/review"
+	"concordat/node/tools/govern/review"
 )
 
 // extractReport is the output of `gov show --extract`.

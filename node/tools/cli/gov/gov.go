@@ -14,9 +14,9 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/cose"
 	"concordat/node/client"
-	"concordat/node/tools/briefing"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/review"
+	"concordat/node/tools/govern/briefing"
+	"concordat/node/tools/govern/review"
 )
 
 // memberFlags name the signing member, and the time to wait for commit.

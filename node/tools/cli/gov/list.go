@@ -21,7 +21,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/roster"
+	"concordat/node/tools/govern/roster"
 )
 
 func (a app) membersCmd() *cobra.Command {

@@ -18,11 +18,11 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/consortium"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/founding"
-	"concordat/node/tools/review"
-	"concordat/node/tools/roster"
+	"concordat/node/tools/govern/consortium"
+	"concordat/node/tools/govern/founding"
+	"concordat/node/tools/govern/review"
+	"concordat/node/tools/govern/roster"
 )
 
 // eventCommand submits the one proposal for an event in the life of a consortium.

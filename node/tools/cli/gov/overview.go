@@ -9,8 +9,8 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/base/silence"
 	"concordat/node/client"
-	"concordat/node/tools/briefing"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/govern/briefing"
 )
 
 // overviewTimeout is how long the requests for an overview may make no progress.

@@ -10,8 +10,8 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
-	"concordat/node/tools/briefing"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/govern/briefing"
 )
 
 // proposalView is the output of the commands: the proposal as the service reports it, with the

@@ -17,9 +17,9 @@ import (
 	"concordat/node/client"
 	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/consortium"
-	"concordat/node/tools/founding"
-	"concordat/node/tools/roster"
+	"concordat/node/tools/govern/consortium"
+	"concordat/node/tools/govern/founding"
+	"concordat/node/tools/govern/roster"
 )
 
 const newKeysUsage = "the folder with the new keys; to keep the member's in a vault, run `concordat init member` there first"

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/tests/fixture"
 )
 

@@ -14,7 +14,7 @@ import (
 	"concordat/governance/action"
 	"concordat/ledger/base/escape"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/consortium"
+	"concordat/node/tools/govern/consortium"
 )
 
 // ruleFlags say how much of the rule in force stays.

@@ -7,9 +7,9 @@ import (
 
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
-	"concordat/node/tools/briefing"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/review"
+	"concordat/node/tools/govern/briefing"
+	"concordat/node/tools/govern/review"
 )
 
 // resolveVotedID returns the id of the proposal that a ballot is for.

@@ -13,9 +13,9 @@ import (
 	"concordat/ledger/base/diff"
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
-	"concordat/node/tools/briefing"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/review"
+	"concordat/node/tools/govern/briefing"
+	"concordat/node/tools/govern/review"
 )
 
 func (a app) showCmd() *cobra.Command {

@@ -11,7 +11,7 @@ import (
 
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/operate"
-	"concordat/node/tools/upgrade"
+	"concordat/node/tools/govern/upgrade"
 )
 
 func (a app) upgradeCmd() *cobra.Command {

@@ -10,8 +10,8 @@ import (
 
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
-	"concordat/node/tools/briefing"
-	"concordat/node/tools/review"
+	"concordat/node/tools/govern/briefing"
+	"concordat/node/tools/govern/review"
 )
 
 // upgradeView is what this program knows about the code and the constitution in a proposal.

@@ -8,7 +8,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/roster"
+	"concordat/node/tools/govern/roster"
 )
 
 // fetchNames returns the organisations of present and former members, with only their names.

@@ -10,7 +10,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/roster"
+	"concordat/node/tools/govern/roster"
 )
 
 // waitDecided waits until a proposal is no longer open, and returns its state.

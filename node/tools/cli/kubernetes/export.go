@@ -26,7 +26,7 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/up"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/pods"
 )
 

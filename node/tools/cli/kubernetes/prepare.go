@@ -16,7 +16,7 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 	joining "concordat/node/tools/cli/founding"
 	"concordat/node/tools/cli/recovery"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/pods"
 )
 

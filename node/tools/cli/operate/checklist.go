@@ -16,7 +16,7 @@ import (
 
 	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/health"
 )
 

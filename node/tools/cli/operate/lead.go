@@ -22,7 +22,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/ownnode"
 	"concordat/node/tools/seeds"
 )

@@ -14,11 +14,11 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
-	"concordat/node/tools/briefing"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/founding"
-	"concordat/node/tools/move"
-	"concordat/node/tools/roster"
+	"concordat/node/tools/govern/briefing"
+	"concordat/node/tools/govern/founding"
+	"concordat/node/tools/govern/move"
+	"concordat/node/tools/govern/roster"
 )
 
 // moveRunner is one call of `concordat node move`.

@@ -15,7 +15,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/nodeapi"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/roster"
+	"concordat/node/tools/govern/roster"
 )
 
 // Node is a node of a service, as the primary sees it.

@@ -15,7 +15,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/roster"
+	"concordat/node/tools/govern/roster"
 )
 
 // OpposeCommand returns `concordat node oppose`.

@@ -19,7 +19,7 @@ import (
 	"concordat/node/cluster/join"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/commitwait"
-	"concordat/node/tools/review"
+	"concordat/node/tools/govern/review"
 )
 
 // proposerFlags are those of a command that proposes and votes.

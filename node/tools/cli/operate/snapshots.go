@@ -6,7 +6,7 @@ import (
 	"context"
 
 	"concordat/node/host/config"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 // checkSnapshots also examines the folder's node if no configuration is named, because `init` and

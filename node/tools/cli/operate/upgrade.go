@@ -19,7 +19,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/upgrade"
+	"concordat/node/tools/govern/upgrade"
 )
 
 // UpgradeFlags name the new code, for `upgrade plan` and `gov upgrade`.

@@ -11,7 +11,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/recoveryplan"
 )
 

@@ -17,8 +17,8 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/tools/backup"
+	"concordat/node/tools/govern/roster"
 	"concordat/node/tools/recoveryplan"
-	"concordat/node/tools/roster"
 )
 
 // keptView is a successor. Services are named by the ids of their keys.

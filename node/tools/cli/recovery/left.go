@@ -6,7 +6,7 @@ import (
 	"context"
 
 	"concordat/node/tools/followerkeys"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 // listStepsLeft returns command lines, each with its reason as a comment. It names no new key for

@@ -6,7 +6,7 @@ import (
 
 	"concordat/node/attest/platform"
 	"concordat/node/tools/cli/founding"
-	folders "concordat/node/tools/founding"
+	folders "concordat/node/tools/govern/founding"
 	"concordat/node/tools/nodeline"
 	"concordat/tests/fixture"
 )

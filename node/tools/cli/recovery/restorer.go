@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 // ErrNotNeeded means that the service has gone on since a recovery was asked for.

@@ -21,7 +21,7 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/founding"
 	"concordat/node/tools/cli/up"
-	folders "concordat/node/tools/founding"
+	folders "concordat/node/tools/govern/founding"
 	"concordat/node/tools/nodeline"
 	"concordat/node/tools/recoveryplan"
 )

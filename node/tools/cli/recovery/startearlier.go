@@ -18,7 +18,7 @@ import (
 	"concordat/node/cluster/recovery/readiness"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/up"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 const previousCertFile = founding.NodeDir + "/previous_service_cert.pem"

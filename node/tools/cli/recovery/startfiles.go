@@ -20,7 +20,7 @@ import (
 	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/ownnode"
 	"concordat/node/tools/recoveryplan"
 )

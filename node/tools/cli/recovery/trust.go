@@ -21,7 +21,7 @@ import (
 	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 // memberTrust is the certificates, the pin and the followers of a member.

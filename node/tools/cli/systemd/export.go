@@ -22,8 +22,8 @@ import (
 	"concordat/node/tools/cli/up"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/followerkeys"
-	"concordat/node/tools/founding"
-	"concordat/node/tools/move"
+	"concordat/node/tools/govern/founding"
+	"concordat/node/tools/govern/move"
 	"concordat/node/tools/units"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"concordat/node/attest/platform"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/nodeline"
 	"concordat/node/tools/nodeproc"
 )

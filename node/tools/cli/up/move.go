@@ -5,7 +5,7 @@ import (
 
 	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/move"
+	"concordat/node/tools/govern/move"
 )
 
 // prepareNode carries out a move that members have accepted. Whatever fails, the node still starts.

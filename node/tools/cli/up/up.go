@@ -21,7 +21,7 @@ import (
 	"concordat/node/host/config"
 	"concordat/node/host/outputs"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/nodeline"
 	"concordat/node/tools/ownnode"
 )

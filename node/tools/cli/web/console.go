@@ -11,7 +11,7 @@ import (
 
 	"concordat/ledger/base/escape"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/console"
+	"concordat/node/tools/govern/console"
 	"concordat/node/tools/webui"
 )
 

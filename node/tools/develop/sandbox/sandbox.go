@@ -21,8 +21,8 @@ import (
 	"concordat/js-apps/bundle"
 	"concordat/ledger/base/textfile"
 	"concordat/node/client"
-	"concordat/node/tools/constitutions"
 	"concordat/node/tools/develop/appmanifest"
+	"concordat/node/tools/govern/constitutions"
 )
 
 // approveBallot is the ballot of every member of a sandbox.
