@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"concordat/node/tools/nodeproc"
+	"concordat/node/tools/operate/nodeproc"
 	"concordat/tests/bench/machine"
 	"concordat/tests/bench/page"
 )

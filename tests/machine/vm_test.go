@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"concordat/node/tools/image"
-	"concordat/node/tools/nodeproc"
+	"concordat/node/tools/operate/nodeproc"
 	"concordat/tests/fixture"
 )
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/node/tools/nodeproc"
+	"concordat/node/tools/operate/nodeproc"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/watchdog"
 	"concordat/tests/robustness/cluster"

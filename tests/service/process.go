@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"concordat/node/tools/nodeproc"
+	"concordat/node/tools/operate/nodeproc"
 	"concordat/tests/fixture"
 )
 

@@ -6,7 +6,7 @@ import (
 	"os/exec"
 	"time"
 
-	"concordat/node/tools/nodeproc"
+	"concordat/node/tools/operate/nodeproc"
 )
 
 // Site is a machine behind a link. It has a loopback of its own. What it sends to its own address

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"concordat/ledger/base/escape"
-	"concordat/node/tools/nodeproc"
+	"concordat/node/tools/operate/nodeproc"
 )
 
 const (

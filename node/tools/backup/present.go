@@ -23,7 +23,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/node/client"
 	"concordat/node/nodeapi"
-	"concordat/node/tools/seeds"
+	"concordat/node/tools/operate/seeds"
 )
 
 const (

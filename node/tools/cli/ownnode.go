@@ -9,7 +9,7 @@ import (
 	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/ownnode"
+	"concordat/node/tools/operate/ownnode"
 )
 
 // applyProfileAndShortcut fills in the flags of a command, and lets all of its requests reach the

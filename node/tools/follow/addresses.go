@@ -8,7 +8,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/kv"
-	"concordat/node/tools/ownnode"
+	"concordat/node/tools/operate/ownnode"
 )
 
 // addressTables are all tables that nodeAddresses depend on.

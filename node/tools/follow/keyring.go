@@ -22,7 +22,7 @@ import (
 	"concordat/node/host/config"
 	"concordat/node/tools/backup"
 	"concordat/node/tools/follow/alert"
-	"concordat/node/tools/ownnode"
+	"concordat/node/tools/operate/ownnode"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"concordat/ledger/base/retry"
 	"concordat/ledger/kv"
 	"concordat/node/tools/follow/internal/core"
-	"concordat/node/tools/seeds"
+	"concordat/node/tools/operate/seeds"
 )
 
 // listSources returns the given sources, and then the learnt ones.

@@ -11,7 +11,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger/kv"
 	"concordat/node/tools/follow/internal/core"
-	"concordat/node/tools/ownnode"
+	"concordat/node/tools/operate/ownnode"
 )
 
 // Organisation is the one that runs a follower. Each field may be "".

@@ -18,7 +18,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/witness"
 	"concordat/node/tools/backup"
-	"concordat/node/tools/ownnode"
+	"concordat/node/tools/operate/ownnode"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )

@@ -16,7 +16,7 @@ import (
 	"concordat/ledger/keyring"
 	"concordat/node/host/metrics"
 	"concordat/node/tools/follow/alert"
-	"concordat/node/tools/ownnode"
+	"concordat/node/tools/operate/ownnode"
 )
 
 // Status is how a follower is doing, for people and their monitors.

@@ -14,7 +14,7 @@ import (
 
 	"concordat/ledger/base/retry"
 	"concordat/node/client"
-	"concordat/node/tools/seeds"
+	"concordat/node/tools/operate/seeds"
 )
 
 const (

@@ -18,7 +18,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/node/client"
 	"concordat/node/tools/backup"
-	"concordat/node/tools/nodeproc"
+	"concordat/node/tools/operate/nodeproc"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"concordat/node/tools/nodeproc"
+	"concordat/node/tools/operate/nodeproc"
 )
 
 const (

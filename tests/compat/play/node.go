@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"concordat/governance/constitution"
-	"concordat/node/tools/nodeproc"
+	"concordat/node/tools/operate/nodeproc"
 	"concordat/tests/compat/table"
 )
 

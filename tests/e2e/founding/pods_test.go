@@ -17,7 +17,7 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/node/tools/pods"
+	"concordat/node/tools/operate/pods"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/revision"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/node/tools/health"
+	"concordat/node/tools/operate/health"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/manual"

@@ -7,7 +7,7 @@ import (
 	"io"
 	"os/exec"
 
-	"concordat/node/tools/nodeproc"
+	"concordat/node/tools/operate/nodeproc"
 	"concordat/tests/fixture/watchdog"
 )
 

@@ -17,7 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"concordat/node/tools/nodeproc"
+	"concordat/node/tools/operate/nodeproc"
 	"concordat/tests/fixture"
 	"concordat/tests/wan"
 	"concordat/tests/wan/wantest"

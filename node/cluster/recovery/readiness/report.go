@@ -1,6 +1,6 @@
 // Package readiness collects what a recovery without people depends on, beside the ledger: how each
 // node would boot, and which followers have checked in. It only informs. No node decides anything
-// by it, and node/tools/health judges it.
+// by it, and node/tools/operate/health judges it.
 //
 // Goroutines: Monitor.AddNodes has one for each other node while it asks them.
 package readiness

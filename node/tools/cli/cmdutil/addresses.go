@@ -11,7 +11,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/client/profile"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/seeds"
+	"concordat/node/tools/operate/seeds"
 )
 
 // KnownURLs returns a profile's seeds, with the addresses that its commands and its follower have

@@ -21,7 +21,7 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/govern/founding"
-	"concordat/node/tools/seeds"
+	"concordat/node/tools/operate/seeds"
 )
 
 // joinInterval is the time between two attempts.

@@ -11,7 +11,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/health"
+	"concordat/node/tools/operate/health"
 )
 
 func (a app) activateCmd() *cobra.Command {

@@ -1,5 +1,6 @@
 // Package kubernetes is `concordat kubernetes`, which gives an organisation's node, follower and
-// backup to the Helm chart. It reads flags and prints results; node/tools/pods does the work.
+// backup to the Helm chart. It reads flags and prints results; node/tools/operate/pods does the
+// work.
 package kubernetes
 
 import (
@@ -27,7 +28,7 @@ import (
 	"concordat/node/tools/cli/up"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/govern/founding"
-	"concordat/node/tools/pods"
+	"concordat/node/tools/operate/pods"
 )
 
 type app struct{ *cmdutil.App }

@@ -17,7 +17,7 @@ import (
 	joining "concordat/node/tools/cli/founding"
 	"concordat/node/tools/cli/recovery"
 	"concordat/node/tools/govern/founding"
-	"concordat/node/tools/pods"
+	"concordat/node/tools/operate/pods"
 )
 
 // volume is the working folder.

@@ -17,7 +17,7 @@ import (
 	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/govern/founding"
-	"concordat/node/tools/health"
+	"concordat/node/tools/operate/health"
 )
 
 // checklistFlags say which misses fail the command.

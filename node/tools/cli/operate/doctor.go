@@ -31,7 +31,7 @@ import (
 	"concordat/node/host/run"
 	"concordat/node/storage/capacity"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/health"
+	"concordat/node/tools/operate/health"
 )
 
 // Doctor has what the command shares with `concordat node`.

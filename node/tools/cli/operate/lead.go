@@ -23,8 +23,8 @@ import (
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/govern/founding"
-	"concordat/node/tools/ownnode"
-	"concordat/node/tools/seeds"
+	"concordat/node/tools/operate/ownnode"
+	"concordat/node/tools/operate/seeds"
 )
 
 const operatorCertFile, operatorKeyFile = "operator_cert.pem", "operator_privk.pem"

@@ -22,8 +22,8 @@ import (
 	"concordat/node/cluster/transfer/catchup"
 	"concordat/node/host/config"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/ownnode"
-	"concordat/node/tools/seeds"
+	"concordat/node/tools/operate/ownnode"
+	"concordat/node/tools/operate/seeds"
 )
 
 // electionRoundTrips is how many round trips an election timeout should last. A lost packet costs

@@ -19,7 +19,7 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/govern/founding"
-	"concordat/node/tools/health"
+	"concordat/node/tools/operate/health"
 )
 
 // statusRunner is one call of `concordat status`.

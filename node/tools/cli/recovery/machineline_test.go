@@ -7,7 +7,7 @@ import (
 	"concordat/node/attest/platform"
 	"concordat/node/tools/cli/founding"
 	folders "concordat/node/tools/govern/founding"
-	"concordat/node/tools/nodeline"
+	"concordat/node/tools/operate/nodeline"
 	"concordat/tests/fixture"
 )
 

@@ -22,7 +22,7 @@ import (
 	"concordat/node/tools/cli/founding"
 	"concordat/node/tools/cli/up"
 	folders "concordat/node/tools/govern/founding"
-	"concordat/node/tools/nodeline"
+	"concordat/node/tools/operate/nodeline"
 	"concordat/node/tools/recoveryplan"
 )
 

@@ -21,7 +21,7 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/govern/founding"
-	"concordat/node/tools/ownnode"
+	"concordat/node/tools/operate/ownnode"
 	"concordat/node/tools/recoveryplan"
 )
 

@@ -1,6 +1,6 @@
 // Package systemd is `concordat systemd`, which gives an organisation's node, follower and backup
-// job to the units of its servers. It reads flags and prints results; node/tools/units does the
-// work.
+// job to the units of its servers. It reads flags and prints results; node/tools/operate/units does
+// the work.
 package systemd
 
 import (
@@ -24,7 +24,7 @@ import (
 	"concordat/node/tools/followerkeys"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/govern/move"
-	"concordat/node/tools/units"
+	"concordat/node/tools/operate/units"
 )
 
 type app struct{ *cmdutil.App }

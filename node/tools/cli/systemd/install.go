@@ -18,7 +18,7 @@ import (
 
 	"concordat/ledger/base/textfile"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/units"
+	"concordat/node/tools/operate/units"
 )
 
 type installFlags struct {

@@ -14,8 +14,8 @@ import (
 	"concordat/node/attest/platform"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/govern/founding"
-	"concordat/node/tools/nodeline"
-	"concordat/node/tools/nodeproc"
+	"concordat/node/tools/operate/nodeline"
+	"concordat/node/tools/operate/nodeproc"
 )
 
 // thisProgram stands for platform.ProgramPath in a command line.

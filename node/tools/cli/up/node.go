@@ -17,7 +17,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/host/outputs"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/nodeproc"
+	"concordat/node/tools/operate/nodeproc"
 )
 
 const (

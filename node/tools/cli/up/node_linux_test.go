@@ -16,8 +16,8 @@ import (
 
 	"concordat/node/attest/platform"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/nodeline"
-	"concordat/node/tools/nodeproc"
+	"concordat/node/tools/operate/nodeline"
+	"concordat/node/tools/operate/nodeproc"
 	"concordat/tests/fixture"
 )
 

@@ -22,8 +22,8 @@ import (
 	"concordat/node/host/outputs"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/govern/founding"
-	"concordat/node/tools/nodeline"
-	"concordat/node/tools/ownnode"
+	"concordat/node/tools/operate/nodeline"
+	"concordat/node/tools/operate/ownnode"
 )
 
 // Command returns `concordat up`.

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"concordat/node/host/config"
-	"concordat/node/tools/nodeproc"
+	"concordat/node/tools/operate/nodeproc"
 )
 
 // Names in the generated configurations.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"syscall"
 
-	"concordat/node/tools/nodeproc"
+	"concordat/node/tools/operate/nodeproc"
 )
 
 // Enclave is a signed node, and the parts of EGo that load it.

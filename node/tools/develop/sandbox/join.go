@@ -12,7 +12,7 @@ import (
 
 	"concordat/governance/action"
 	"concordat/ledger/base/textfile"
-	"concordat/node/tools/nodeproc"
+	"concordat/node/tools/operate/nodeproc"
 )
 
 // JoinOptions describe a node that joins a service of an earlier Start.

@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/client"
-	"concordat/node/tools/nodeproc"
+	"concordat/node/tools/operate/nodeproc"
 )
 
 // Node is one process of the service.

@@ -18,7 +18,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/client"
-	"concordat/node/tools/nodeproc"
+	"concordat/node/tools/operate/nodeproc"
 	"concordat/node/tools/recoveryplan"
 )
 

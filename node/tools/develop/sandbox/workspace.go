@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/client"
-	"concordat/node/tools/nodeproc"
+	"concordat/node/tools/operate/nodeproc"
 )
 
 // Folders of a workspace, with CCF's names: a shared one, and one for each node.

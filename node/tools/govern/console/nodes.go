@@ -19,7 +19,7 @@ import (
 	"concordat/node/storage/capacity"
 	"concordat/node/tools/govern/briefing"
 	"concordat/node/tools/govern/roster"
-	"concordat/node/tools/health"
+	"concordat/node/tools/operate/health"
 )
 
 // nodeStatus is a node as operators see it. What is unknown is nil or "".

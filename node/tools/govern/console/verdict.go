@@ -10,7 +10,7 @@ import (
 	"concordat/ledger/base/silence"
 	"concordat/node/client"
 	"concordat/node/storage/capacity"
-	"concordat/node/tools/health"
+	"concordat/node/tools/operate/health"
 )
 
 // verdictTimeout is how long each of the two steps of a verdict may make no progress: the probes,

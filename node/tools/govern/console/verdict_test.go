@@ -18,7 +18,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/nodeapi"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/health"
+	"concordat/node/tools/operate/health"
 	"concordat/tests/fixture"
 )
 

@@ -20,7 +20,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/client/credential"
 	"concordat/node/client/profile"
-	"concordat/node/tools/ownnode"
+	"concordat/node/tools/operate/ownnode"
 )
 
 // Names in an organisation's folder.

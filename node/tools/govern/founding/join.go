@@ -15,7 +15,7 @@ import (
 	"concordat/ledger/base/silence"
 	"concordat/node/client"
 	"concordat/node/tools/followerkeys"
-	"concordat/node/tools/seeds"
+	"concordat/node/tools/operate/seeds"
 )
 
 // Found signs a charter as its founder, and writes the invitation and the first node's folder. It

@@ -26,8 +26,8 @@ import (
 	"concordat/node/client"
 	"concordat/node/cluster/transfer/catchup"
 	"concordat/node/tools/govern/founding"
-	"concordat/node/tools/ownnode"
-	"concordat/node/tools/seeds"
+	"concordat/node/tools/operate/ownnode"
+	"concordat/node/tools/operate/seeds"
 )
 
 // Names in an organisation's folder.

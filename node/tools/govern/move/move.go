@@ -16,7 +16,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/tools/govern/constitutions"
 	"concordat/node/tools/govern/founding"
-	"concordat/node/tools/seeds"
+	"concordat/node/tools/operate/seeds"
 )
 
 // Seat is the place of a trusted node, or a vacant one.

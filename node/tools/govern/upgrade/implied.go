@@ -9,7 +9,7 @@ import (
 	"concordat/governance/features"
 	"concordat/governance/tables"
 	"concordat/node/host/run"
-	"concordat/node/tools/nodeline"
+	"concordat/node/tools/operate/nodeline"
 )
 
 const (

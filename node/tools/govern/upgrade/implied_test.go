@@ -6,7 +6,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/node/host/run"
-	"concordat/node/tools/nodeline"
+	"concordat/node/tools/operate/nodeline"
 	"concordat/tests/fixture"
 )
 

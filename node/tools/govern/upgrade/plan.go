@@ -13,7 +13,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/node/tools/govern/consortium"
 	"concordat/node/tools/govern/constitutions"
-	"concordat/node/tools/health"
+	"concordat/node/tools/operate/health"
 )
 
 // Step is one thing that members vote, operators do, or the service does by itself.

@@ -23,7 +23,7 @@ import (
 	"concordat/node/nodeapi"
 	"concordat/node/tools/govern/consortium"
 	"concordat/node/tools/govern/roster"
-	"concordat/node/tools/health"
+	"concordat/node/tools/operate/health"
 )
 
 // Request names the new code by its parts or, on the virtual platform, by its file.

@@ -11,7 +11,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/node/tools/govern/consortium"
 	"concordat/node/tools/govern/constitutions"
-	"concordat/node/tools/health"
+	"concordat/node/tools/operate/health"
 )
 
 type args = map[string]any

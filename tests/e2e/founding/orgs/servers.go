@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"strings"
 
-	"concordat/node/tools/units"
+	"concordat/node/tools/operate/units"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/ports"
 )

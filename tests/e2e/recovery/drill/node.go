@@ -10,7 +10,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/node/client"
-	"concordat/node/tools/nodeproc"
+	"concordat/node/tools/operate/nodeproc"
 	"concordat/tests/fixture"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/service"

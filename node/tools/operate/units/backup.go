@@ -14,7 +14,7 @@ import (
 	"concordat/ledger/base/foreign"
 	"concordat/ledger/base/textfile"
 	"concordat/node/tools/backup"
-	"concordat/node/tools/pods"
+	"concordat/node/tools/operate/pods"
 )
 
 // BackupSettings are a server's own. What is left out stays as the last installation had it.

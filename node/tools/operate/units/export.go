@@ -20,7 +20,7 @@ import (
 	"concordat/node/host/config"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/govern/founding"
-	"concordat/node/tools/pods"
+	"concordat/node/tools/operate/pods"
 )
 
 // Source is the organisation's folder, which is the working folder.

@@ -19,7 +19,7 @@ import (
 	"concordat/node/cluster/boot"
 	"concordat/node/host/config"
 	"concordat/node/tools/govern/founding"
-	"concordat/node/tools/pods"
+	"concordat/node/tools/operate/pods"
 )
 
 const ledgerDir = founding.NodeDir + "/ledger"

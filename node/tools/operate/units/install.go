@@ -22,7 +22,7 @@ import (
 	"concordat/node/tools/follow"
 	"concordat/node/tools/followerkeys"
 	"concordat/node/tools/govern/founding"
-	"concordat/node/tools/pods"
+	"concordat/node/tools/operate/pods"
 )
 
 // Server is a machine with the package.

@@ -19,7 +19,7 @@ import (
 	"concordat/ledger/base/silence"
 	"concordat/node/client"
 	"concordat/node/nodeapi"
-	"concordat/node/tools/seeds"
+	"concordat/node/tools/operate/seeds"
 )
 
 // workTimeout is longer than the five seconds after which a node says which work is not done.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/node/tools/nodeproc"
+	"concordat/node/tools/operate/nodeproc"
 	"concordat/tests/fixture"
 )
 
