@@ -12,8 +12,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"concordat/node/tools/image"
-	"concordat/node/tools/vm"
+	"concordat/node/tools/enclave/image"
+	"concordat/node/tools/enclave/vm"
 	"concordat/tests/fixture"
 )
 

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"concordat/node/tools/image"
+	"concordat/node/tools/enclave/image"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/ports"
 	"concordat/tests/manual"

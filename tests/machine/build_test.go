@@ -21,7 +21,7 @@ import (
 	"concordat/node/attest/dcap"
 	guest "concordat/node/host/machine"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/image"
+	"concordat/node/tools/enclave/image"
 	"concordat/tests/fixture"
 )
 

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"testing"
 
-	"concordat/node/tools/image"
+	"concordat/node/tools/enclave/image"
 	"concordat/tests/fixture"
 	"concordat/tests/manual"
 )

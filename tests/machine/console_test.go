@@ -5,8 +5,8 @@ package machine
 import (
 	"testing"
 
-	"concordat/node/tools/image"
-	"concordat/node/tools/tamper"
+	"concordat/node/tools/enclave/image"
+	"concordat/node/tools/enclave/tamper"
 	"concordat/tests/fixture"
 )
 

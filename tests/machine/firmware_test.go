@@ -20,8 +20,8 @@ import (
 	"testing"
 
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/image"
-	"concordat/node/tools/vm"
+	"concordat/node/tools/enclave/image"
+	"concordat/node/tools/enclave/vm"
 	"concordat/tests/fixture"
 )
 
@@ -121,7 +121,7 @@ func TestAFirmwareThatCannotBeHadSaysWhatToDo(t *testing.T) {
 	first, _ := vmImage(t, image.SNP)
 	root := t.TempDir()
 	buildOutput(t, fixture.Root(t), "cp", "--parents", "node/deploy/machine-image",
-		"node/deploy/firmware/build", "node/tools/image/firmware.sha256", root)
+		"node/deploy/firmware/build", "node/tools/enclave/image/firmware.sha256", root)
 	build := func(kept, script string) fixture.CommandResult {
 		fixture.Check(t, os.WriteFile(filepath.Join(root, "node/deploy/firmware/build"),
 			[]byte("#!/bin/sh\n"+script), 0o700))

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/node/tools/image"
+	"concordat/node/tools/enclave/image"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/ntp"
 	"concordat/tests/fixture/ports"

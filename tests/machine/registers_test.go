@@ -22,8 +22,8 @@ import (
 
 	"concordat/node/attest/azure"
 	first "concordat/node/host/machine"
-	"concordat/node/tools/image"
-	"concordat/node/tools/vm"
+	"concordat/node/tools/enclave/image"
+	"concordat/node/tools/enclave/vm"
 	"concordat/tests/device"
 	"concordat/tests/fixture"
 )

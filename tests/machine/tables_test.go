@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"testing"
 
-	"concordat/node/tools/image"
-	"concordat/node/tools/tamper"
+	"concordat/node/tools/enclave/image"
+	"concordat/node/tools/enclave/tamper"
 	"concordat/tests/fixture"
 )
 

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"concordat/node/tools/image"
-	"concordat/node/tools/tamper"
-	"concordat/node/tools/vm"
+	"concordat/node/tools/enclave/image"
+	"concordat/node/tools/enclave/tamper"
+	"concordat/node/tools/enclave/vm"
 	"concordat/tests/fixture"
 )
 

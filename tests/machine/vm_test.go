@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/node/tools/image"
+	"concordat/node/tools/enclave/image"
 	"concordat/node/tools/operate/nodeproc"
 	"concordat/tests/fixture"
 )

@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/base/retry"
 	"concordat/node/host/outputs"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/manifest"
+	"concordat/node/tools/enclave/manifest"
 )
 
 type enclaveApp struct{ *cmdutil.App }

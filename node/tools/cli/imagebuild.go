@@ -19,7 +19,7 @@ import (
 	"concordat/node/attest/dcap"
 	"concordat/node/host/machine"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/image"
+	"concordat/node/tools/enclave/image"
 )
 
 // imageBuild is one run of `image build`, with its flags.

@@ -19,9 +19,9 @@ import (
 	"concordat/ledger/base/foreign"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/base/textfile"
-	"concordat/node/tools/acceptance"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/image"
+	"concordat/node/tools/enclave/acceptance"
+	"concordat/node/tools/enclave/image"
 )
 
 type imageCheck struct {

@@ -15,7 +15,7 @@ import (
 	"concordat/node/host/machine"
 	"concordat/node/host/manual"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/vm"
+	"concordat/node/tools/enclave/vm"
 )
 
 type imageDiskFlags struct {

@@ -15,8 +15,8 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/node/host/config"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/image"
-	"concordat/node/tools/vm"
+	"concordat/node/tools/enclave/image"
+	"concordat/node/tools/enclave/vm"
 )
 
 type imageRunFlags struct {

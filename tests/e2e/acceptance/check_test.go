@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/node/tools/acceptance"
-	"concordat/node/tools/image"
-	"concordat/node/tools/tamper"
+	"concordat/node/tools/enclave/acceptance"
+	"concordat/node/tools/enclave/image"
+	"concordat/node/tools/enclave/tamper"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )

@@ -19,8 +19,8 @@ import (
 	"testing"
 
 	"concordat/node/attest/dcap"
-	"concordat/node/tools/acceptance"
-	"concordat/node/tools/image"
+	"concordat/node/tools/enclave/acceptance"
+	"concordat/node/tools/enclave/image"
 	"concordat/tests/device"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/ports"

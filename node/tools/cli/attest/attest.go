@@ -22,7 +22,7 @@ import (
 	"concordat/node/client/attested"
 	"concordat/node/cluster/membership"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/maa"
+	"concordat/node/tools/enclave/maa"
 )
 
 type app struct{ *cmdutil.App }

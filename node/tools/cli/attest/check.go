@@ -23,7 +23,7 @@ import (
 	"concordat/node/attest/snp"
 	"concordat/node/client/attested"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/maa"
+	"concordat/node/tools/enclave/maa"
 )
 
 type checkFlags struct {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/image"
+	"concordat/node/tools/enclave/image"
 	"concordat/tests/fixture"
 )
 

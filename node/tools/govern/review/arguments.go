@@ -11,7 +11,7 @@ import (
 	"concordat/governance/organisation"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
-	"concordat/node/tools/image"
+	"concordat/node/tools/enclave/image"
 )
 
 // Argument is a part of a proposal that the sentence about its action does not have in full.

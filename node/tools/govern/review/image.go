@@ -6,7 +6,7 @@ import (
 
 	"concordat/ledger/base/diff"
 	"concordat/ledger/base/jsondoc"
-	"concordat/node/tools/image"
+	"concordat/node/tools/enclave/image"
 )
 
 // describedImage returns the manifest that stands beside the actions of a proposal, if there is

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"concordat/node/tools/develop/sandbox"
-	"concordat/node/tools/manifest"
+	"concordat/node/tools/enclave/manifest"
 	"concordat/tests/e2e/enclave/standin"
 	"concordat/tests/fixture"
 )

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"testing"
 
-	"concordat/node/tools/manifest"
+	"concordat/node/tools/enclave/manifest"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )

@@ -15,8 +15,8 @@ import (
 	"strings"
 	"time"
 
+	"concordat/node/tools/enclave/image"
 	"concordat/node/tools/govern/founding"
-	"concordat/node/tools/image"
 )
 
 // Options describe a check. Paths are absolute.

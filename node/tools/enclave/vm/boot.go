@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 
-	"concordat/node/tools/image"
+	"concordat/node/tools/enclave/image"
 )
 
 // emulationFirmware is that of Debian's package ovmf.

@@ -6,7 +6,7 @@ package tamper
 import (
 	"encoding/json"
 
-	"concordat/node/tools/image"
+	"concordat/node/tools/enclave/image"
 )
 
 // changedKernel changes the last byte, which belongs to a checksum that no loader reads.

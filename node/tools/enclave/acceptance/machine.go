@@ -17,8 +17,8 @@ import (
 
 	"concordat/ledger/base/retry"
 	guest "concordat/node/host/machine"
+	"concordat/node/tools/enclave/tamper"
 	"concordat/node/tools/govern/founding"
-	"concordat/node/tools/tamper"
 )
 
 const diskFile = "data.img"

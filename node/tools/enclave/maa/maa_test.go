@@ -18,7 +18,7 @@ import (
 
 	"concordat/ledger/firmware"
 	"concordat/node/attest"
-	"concordat/node/tools/maa"
+	"concordat/node/tools/enclave/maa"
 	"concordat/tests/fixture"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/node/tools/image"
+	"concordat/node/tools/enclave/image"
 	"concordat/tests/fixture"
 )
 

@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"concordat/node/attest/platform"
+	"concordat/node/tools/enclave/image"
+	"concordat/node/tools/enclave/tamper"
 	"concordat/node/tools/govern/founding"
-	"concordat/node/tools/image"
-	"concordat/node/tools/tamper"
 )
 
 // Names in the temporary folder.

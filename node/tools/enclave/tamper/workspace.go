@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"concordat/ledger/base/textfile"
-	"concordat/node/tools/image"
+	"concordat/node/tools/enclave/image"
 )
 
 // maxFileBytes bounds a file of an image. The largest is the initrd, which has the program.

@@ -11,7 +11,7 @@ import (
 	"encoding/base64"
 	"fmt"
 
-	"concordat/node/tools/image"
+	"concordat/node/tools/enclave/image"
 )
 
 // The objects of `concordat image run`, under another name.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"concordat/node/host/machine"
-	"concordat/node/tools/image"
+	"concordat/node/tools/enclave/image"
 	"concordat/tests/fixture"
 )
 

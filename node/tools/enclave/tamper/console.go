@@ -3,7 +3,7 @@ package tamper
 import (
 	"strings"
 
-	"concordat/node/tools/image"
+	"concordat/node/tools/enclave/image"
 )
 
 // Console is the name of the boot that WithConsole returns.

@@ -14,7 +14,7 @@ import (
 	"concordat/node/attest/dcap"
 	"concordat/node/attest/snp"
 	"concordat/node/client"
-	"concordat/node/tools/image"
+	"concordat/node/tools/enclave/image"
 )
 
 // Register is a value that a machine measured, in hexadecimal digits.

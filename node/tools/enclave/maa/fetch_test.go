@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"concordat/node/attest/fetch"
-	"concordat/node/tools/maa"
+	"concordat/node/tools/enclave/maa"
 	"concordat/tests/fixture"
 )
 

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"os"
 
-	"concordat/node/tools/tamper"
+	"concordat/node/tools/enclave/tamper"
 )
 
 const (

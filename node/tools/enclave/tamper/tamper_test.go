@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/node/tools/image"
-	"concordat/node/tools/vm"
+	"concordat/node/tools/enclave/image"
+	"concordat/node/tools/enclave/vm"
 	"concordat/tests/fixture"
 )
 

@@ -8,7 +8,7 @@ import (
 	"errors"
 	"strings"
 
-	"concordat/node/tools/tamper"
+	"concordat/node/tools/enclave/tamper"
 )
 
 // Parts of a node's log.

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"strings"
 
-	"concordat/node/tools/image"
-	"concordat/node/tools/tamper"
+	"concordat/node/tools/enclave/image"
+	"concordat/node/tools/enclave/tamper"
 )
 
 // trialMember founds the services of machines that must not touch the first one's.

@@ -14,8 +14,8 @@ import (
 	"concordat/node/client"
 	"concordat/node/cluster/membership"
 	"concordat/node/host/metrics"
+	"concordat/node/tools/enclave/image"
 	"concordat/node/tools/govern/founding"
-	"concordat/node/tools/image"
 )
 
 // remote is the state of the steps.

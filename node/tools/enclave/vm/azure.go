@@ -10,7 +10,7 @@ import (
 	"os"
 	"strings"
 
-	"concordat/node/tools/image"
+	"concordat/node/tools/enclave/image"
 )
 
 var azure = Cloud{

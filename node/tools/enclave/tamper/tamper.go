@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"slices"
 
-	"concordat/node/tools/image"
+	"concordat/node/tools/enclave/image"
 )
 
 // Boot is one start of a machine: `concordat image run Image DISK -- Args`.

@@ -15,7 +15,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"concordat/node/tools/image"
+	"concordat/node/tools/enclave/image"
 )
 
 var google = Cloud{

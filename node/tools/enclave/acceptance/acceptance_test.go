@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"concordat/node/attest"
-	"concordat/node/tools/image"
-	"concordat/node/tools/tamper"
+	"concordat/node/tools/enclave/image"
+	"concordat/node/tools/enclave/tamper"
 	"concordat/tests/fixture"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"concordat/ledger/base/textfile"
-	"concordat/node/tools/image"
+	"concordat/node/tools/enclave/image"
 )
 
 // QEMU is the program that runs machines.

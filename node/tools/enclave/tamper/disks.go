@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"concordat/node/tools/image"
+	"concordat/node/tools/enclave/image"
 )
 
 const cdROM = "cd-rom"

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"concordat/ledger/base/textfile"
-	"concordat/node/tools/image"
+	"concordat/node/tools/enclave/image"
 )
 
 const maxHostFileBytes = 64 << 20
