@@ -7,8 +7,8 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/receipt"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/follow/internal/core"
+	"concordat/node/tools/recover/backup"
 )
 
 // entryCost is about the memory of a parsed entry, apart from its bytes.

@@ -13,7 +13,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/node/tools/backup"
+	"concordat/node/tools/recover/backup"
 )
 
 // ledgerCopy is the copy: the ledger files, and the index that proves them to readers.

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"concordat/node/tools/backup"
+	"concordat/node/tools/recover/backup"
 	"concordat/tests/fixture"
 )
 

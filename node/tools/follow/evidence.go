@@ -9,7 +9,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/base/jsondoc"
 	"concordat/node/cluster/membership"
-	"concordat/node/tools/backup"
+	"concordat/node/tools/recover/backup"
 )
 
 // Evidence is what the evidence of a node showed when the service began to trust it.

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"concordat/node/tools/backup"
 	"concordat/node/tools/follow/internal/core"
+	"concordat/node/tools/recover/backup"
 )
 
 // intake is what one source has sent, and no signature covers yet. It is never continued with the

@@ -15,7 +15,7 @@ import (
 
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/witness"
-	"concordat/node/tools/backup"
+	"concordat/node/tools/recover/backup"
 )
 
 // ReadUntrusted reads a root, a loss or a proof from a file that anybody may have written.

@@ -20,9 +20,9 @@ import (
 	"concordat/ledger/keyring"
 	"concordat/ledger/kv"
 	"concordat/node/host/config"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/follow/alert"
 	"concordat/node/tools/operate/ownnode"
+	"concordat/node/tools/recover/backup"
 )
 
 const (

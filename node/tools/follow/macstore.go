@@ -18,7 +18,7 @@ import (
 
 	"concordat/ledger/base/atomicfile"
 	"concordat/ledger/base/textfile"
-	"concordat/node/tools/backup"
+	"concordat/node/tools/recover/backup"
 )
 
 const (

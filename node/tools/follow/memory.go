@@ -14,7 +14,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/merkle"
 	"concordat/ledger/witness"
-	"concordat/node/tools/backup"
+	"concordat/node/tools/recover/backup"
 )
 
 // Names in a follower's folder. Only a Watcher writes the root, forks and status; only a Guard

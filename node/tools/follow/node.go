@@ -20,7 +20,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/cluster/boot"
 	"concordat/node/nodeapi"
-	"concordat/node/tools/backup"
+	"concordat/node/tools/recover/backup"
 )
 
 // Node is a node's interface with the operator feature LedgerChunkRead.

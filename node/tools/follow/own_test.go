@@ -17,8 +17,8 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/keys"
 	"concordat/ledger/witness"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/operate/ownnode"
+	"concordat/node/tools/recover/backup"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )

@@ -15,8 +15,8 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/follow/alert"
+	"concordat/node/tools/recover/backup"
 	"concordat/tests/fixture"
 )
 

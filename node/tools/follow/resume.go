@@ -13,7 +13,7 @@ import (
 	"concordat/governance/history"
 	"concordat/ledger/audit"
 	"concordat/ledger/chunk"
-	"concordat/node/tools/backup"
+	"concordat/node/tools/recover/backup"
 )
 
 // resumeVerifier continues from the saved state, or from the beginning if there is none.

@@ -8,8 +8,8 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/follow/internal/core"
+	"concordat/node/tools/recover/backup"
 )
 
 const (

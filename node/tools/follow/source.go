@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/follow/internal/core"
+	"concordat/node/tools/recover/backup"
 )
 
 // Source provides the entries of a ledger. It is not trusted. Several goroutines use it at once.

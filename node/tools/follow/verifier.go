@@ -15,8 +15,8 @@ import (
 	"concordat/ledger/audit"
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/follow/internal/core"
+	"concordat/node/tools/recover/backup"
 )
 
 const (

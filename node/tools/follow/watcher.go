@@ -15,9 +15,9 @@ import (
 	"concordat/ledger/witness"
 	"concordat/node/client"
 	"concordat/node/host/outputs"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/follow/alert"
 	"concordat/node/tools/followerkeys"
+	"concordat/node/tools/recover/backup"
 )
 
 // WatchOptions tell a Watcher for whom it works.

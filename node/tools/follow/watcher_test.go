@@ -19,8 +19,8 @@ import (
 	"concordat/ledger/witness"
 	"concordat/node/attest"
 	"concordat/node/client"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/follow/alert"
+	"concordat/node/tools/recover/backup"
 	"concordat/tests/fixture"
 )
 

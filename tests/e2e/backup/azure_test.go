@@ -17,7 +17,7 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/container"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/sas"
 
-	"concordat/node/tools/backup"
+	"concordat/node/tools/recover/backup"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"concordat/ledger"
-	"concordat/node/tools/backup"
+	"concordat/node/tools/recover/backup"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"

@@ -8,7 +8,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/witness"
 	"concordat/node/cluster/recovery/lineage"
-	"concordat/node/tools/recoveryplan"
+	"concordat/node/tools/recover/recoveryplan"
 )
 
 // follower is the state of a member's follower.

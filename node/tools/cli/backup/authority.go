@@ -13,10 +13,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/ledger/base/textfile"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/govern/founding"
+	"concordat/node/tools/recover/backup"
 )
 
 // trustFile is the ca_cert.pem of a job, which may be the export's again at the next run.

@@ -1,6 +1,6 @@
 // Package backup is `concordat backup`, the commands that copy a service's ledger, snapshots and
 // models to a directory or an object store, verify the copy, and restore it. It reads flags and
-// prints results; node/tools/backup does the work.
+// prints results; node/tools/recover/backup does the work.
 package backup
 
 import (
@@ -19,9 +19,9 @@ import (
 	"concordat/node/client"
 	"concordat/node/host/config"
 	"concordat/node/host/manual"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
+	"concordat/node/tools/recover/backup"
 )
 
 // app is the invocation of the program that runs a command of this package.

@@ -18,8 +18,8 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/keyring"
 	"concordat/node/client/profile"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/recover/backup"
 )
 
 // finishKeyring follows each run, also one that has failed with runErr and has no result. Expired

@@ -10,8 +10,8 @@ import (
 	"concordat/governance/certs"
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/recover/backup"
 )
 
 // lagLimits bound how much a backup may lack after a run. A negative value is no limit.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/recover/backup"
 )
 
 // TestLagLimits: a backup that lacks too much has its own exit code, and so has one whose lag is

@@ -11,8 +11,8 @@ import (
 
 	"concordat/ledger/base/atomicfile"
 	"concordat/ledger/chunk"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/recover/backup"
 )
 
 // PlaceFlags are the flags for a backup in an object store.

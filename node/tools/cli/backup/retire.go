@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/recover/backup"
 )
 
 func (a app) retireCmd() *cobra.Command {

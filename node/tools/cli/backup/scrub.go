@@ -14,9 +14,9 @@ import (
 
 	"concordat/node/client"
 	"concordat/node/host/config"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
+	"concordat/node/tools/recover/backup"
 )
 
 // backgroundPercent is the share of one core that --every takes by default.

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/ledger/snapshot"
-	"concordat/node/tools/backup"
+	"concordat/node/tools/recover/backup"
 	"concordat/tests/fixture"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/recover/backup"
 )
 
 // Limits for clients of the gateway. A node lets an idle connection go sooner.

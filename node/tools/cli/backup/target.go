@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/node/client/credential"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/recover/backup"
 )
 
 // targetFlags are the settings of a backup's target, besides its name.

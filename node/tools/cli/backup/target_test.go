@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"concordat/ledger/keys"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/recover/backup"
 	"concordat/tests/fixture"
 )
 

@@ -9,8 +9,8 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/witness"
 	"concordat/node/cluster/recovery/lineage"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/follow"
+	"concordat/node/tools/recover/backup"
 )
 
 // AtLeastValues says in help what the flag --at-least takes.

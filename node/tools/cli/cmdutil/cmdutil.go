@@ -20,7 +20,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/host/run"
-	"concordat/node/tools/backup"
+	"concordat/node/tools/recover/backup"
 )
 
 // Exit codes, the same for every command.

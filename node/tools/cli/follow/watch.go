@@ -22,12 +22,12 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/witness"
 	"concordat/node/client/credential"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/follow/alert"
 	"concordat/node/tools/followerkeys"
 	"concordat/node/tools/govern/founding"
+	"concordat/node/tools/recover/backup"
 )
 
 type watchFlags struct {

@@ -6,9 +6,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/js-apps/bundle"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/govern/founding"
+	"concordat/node/tools/recover/backup"
 )
 
 // DeployCommand returns `concordat app deploy`.

@@ -18,10 +18,10 @@ import (
 	"concordat/ledger/keyring"
 	"concordat/node/client"
 	"concordat/node/host/config"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/operate/ownnode"
+	"concordat/node/tools/recover/backup"
 )
 
 type keyringReportFlags struct {

@@ -12,7 +12,7 @@ import (
 	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/govern/founding"
-	"concordat/node/tools/recoveryplan"
+	"concordat/node/tools/recover/recoveryplan"
 )
 
 // openHand returns the ledgers in some folders, and those of a profile's follower and nodes. Names

@@ -16,9 +16,9 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/keys"
 	"concordat/node/client"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/govern/roster"
-	"concordat/node/tools/recoveryplan"
+	"concordat/node/tools/recover/backup"
+	"concordat/node/tools/recover/recoveryplan"
 )
 
 // keptView is a successor. Services are named by the ids of their keys.

@@ -20,7 +20,7 @@ import (
 	"concordat/node/client/credential"
 	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/recoveryplan"
+	"concordat/node/tools/recover/recoveryplan"
 )
 
 type planFlags struct {

@@ -18,7 +18,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/client/credential"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/recoveryplan"
+	"concordat/node/tools/recover/recoveryplan"
 )
 
 type rehearseFlags struct {

@@ -17,13 +17,13 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/attest/platform"
 	"concordat/node/cluster/boot"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/founding"
 	"concordat/node/tools/cli/up"
 	folders "concordat/node/tools/govern/founding"
 	"concordat/node/tools/operate/nodeline"
-	"concordat/node/tools/recoveryplan"
+	"concordat/node/tools/recover/backup"
+	"concordat/node/tools/recover/recoveryplan"
 )
 
 type startFlags struct {

@@ -22,7 +22,7 @@ import (
 	"concordat/node/tools/follow"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/operate/ownnode"
-	"concordat/node/tools/recoveryplan"
+	"concordat/node/tools/recover/recoveryplan"
 )
 
 const (

@@ -19,7 +19,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/tools/operate/nodeproc"
-	"concordat/node/tools/recoveryplan"
+	"concordat/node/tools/recover/recoveryplan"
 )
 
 const (

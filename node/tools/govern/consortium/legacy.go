@@ -17,8 +17,8 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/keys"
 	"concordat/node/client"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/govern/founding"
+	"concordat/node/tools/recover/backup"
 )
 
 // DefaultSearchTime bounds the reading of the ledger, because an expulsion may be urgent.

@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/attest"
 	"concordat/node/client"
-	"concordat/node/tools/backup"
+	"concordat/node/tools/recover/backup"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 
 	"concordat/ledger/base/foreign"
 	"concordat/ledger/base/textfile"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/operate/pods"
+	"concordat/node/tools/recover/backup"
 )
 
 // BackupSettings are a server's own. What is left out stays as the last installation had it.

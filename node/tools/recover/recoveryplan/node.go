@@ -17,8 +17,8 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/chunk"
 	"concordat/node/client"
-	"concordat/node/tools/backup"
 	"concordat/node/tools/operate/nodeproc"
+	"concordat/node/tools/recover/backup"
 )
 
 const (

@@ -20,7 +20,7 @@ import (
 	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/cluster/recovery/public"
 	"concordat/node/storage/snapshots"
-	"concordat/node/tools/backup"
+	"concordat/node/tools/recover/backup"
 )
 
 // Copy describes one copy of the ledger.

@@ -9,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"concordat/node/tools/backup"
+	"concordat/node/tools/recover/backup"
 )
 
 // scratchDir is a temporary folder that is made when it is first needed.

@@ -13,7 +13,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/receipt"
 	"concordat/node/client"
-	"concordat/node/tools/backup"
+	"concordat/node/tools/recover/backup"
 )
 
 const (

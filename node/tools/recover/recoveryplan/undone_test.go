@@ -13,7 +13,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/keys"
-	"concordat/node/tools/backup"
+	"concordat/node/tools/recover/backup"
 	"concordat/tests/fixture"
 )
 
