@@ -104,7 +104,7 @@ program: need-go
 
 build: need-go ## build bin/concordat, with the explorer's engine for web pages, and bin/concordat-node; ENGINE=plain keeps the plain, unconfined JavaScript engine
 	@echo "Building the explorer's engine for web pages."
-	@GO=$(GO) GOGC=400 node/tools/explorer/build
+	@GO=$(GO) GOGC=400 node/tools/audit/explorer/build
 	@$(MAKE) --no-print-directory program
 	@echo "Building $(dir $(BIN))concordat-node."
 	@engine=$$($(ENGINE_FLAGS)) && $(GOBUILD) $$engine -tags nodeonly -o $(dir $(BIN)) ./node/cmd/concordat-node

@@ -12,7 +12,7 @@ import (
 
 	"concordat/ledger/cose"
 	"concordat/node/app"
-	"concordat/node/tools/issuer"
+	"concordat/node/tools/audit/issuer"
 	"concordat/tests/fixture"
 )
 

@@ -1,7 +1,7 @@
 // Package disclosure has the format of the pages in which a service discloses one table for one
 // period (docs/spec/disclosure.md). A page is a line with its Header, and a line for each Row.
 //
-// It is pure. Nodes write pages, and node/tools/disclosed verifies them.
+// It is pure. Nodes write pages, and node/tools/audit/disclosed verifies them.
 package disclosure
 
 import (

@@ -20,7 +20,7 @@ import (
 	"concordat/ledger/cose"
 	"concordat/ledger/keys"
 	"concordat/ledger/scitt"
-	"concordat/node/tools/issuer"
+	"concordat/node/tools/audit/issuer"
 	"concordat/tests/fixture"
 )
 

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"concordat/node/tools/issuer"
+	"concordat/node/tools/audit/issuer"
 	"concordat/tests/bench/app"
 	"concordat/tests/bench/machine"
 )

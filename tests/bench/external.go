@@ -95,7 +95,7 @@ func (r sectionRun) printExplorer(w io.Writer) error {
 			return err
 		}
 	}
-	size, err := ledgerBytes("node/tools/explorer/web/engine")
+	size, err := ledgerBytes("node/tools/audit/explorer/web/engine")
 	fmt.Fprintf(w, "\nA visitor loads an engine of %.1f MB.\n", float64(size)/1e6)
 	return err
 }

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/node/tools/explorer"
+	"concordat/node/tools/audit/explorer"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )

@@ -18,7 +18,7 @@ import (
 	"concordat/governance/action"
 	"concordat/ledger"
 	"concordat/ledger/keys"
-	"concordat/node/tools/explorer"
+	"concordat/node/tools/audit/explorer"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/soak"
 	"concordat/tests/service"

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/node/tools/issuer"
+	"concordat/node/tools/audit/issuer"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/service"

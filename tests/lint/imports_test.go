@@ -123,7 +123,7 @@ var light = map[string][]string{
 	// Tells a history without running scripts again. Its package replay, which runs them, is as
 	// heavy as they are.
 	"governance/history": {"go.etcd.io/raft", "net/http", "github.com/cockroachdb/pebble", "modernc.org"},
-	"node/tools/explorer": {
+	"node/tools/audit/explorer": {
 		"go.etcd.io/raft", "net/http", "github.com/cockroachdb/pebble", "modernc.org",
 	},
 }

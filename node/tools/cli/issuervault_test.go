@@ -12,7 +12,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/keys"
-	"concordat/node/tools/issuer"
+	"concordat/node/tools/audit/issuer"
 	"concordat/tests/fixture"
 )
 

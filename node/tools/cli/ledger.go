@@ -21,10 +21,10 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
 	"concordat/node/client/credential"
+	"concordat/node/tools/audit/rowtext"
 	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/backup"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/rowtext"
 )
 
 func (a *app) ledgerCmd() *cobra.Command {

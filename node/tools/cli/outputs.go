@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"concordat/node/host/config"
-	"concordat/node/tools/auditreport"
+	"concordat/node/tools/audit/auditreport"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/gov"
 	"concordat/node/tools/govern/founding"

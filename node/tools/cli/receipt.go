@@ -21,8 +21,8 @@ import (
 	"concordat/ledger/mldsa"
 	"concordat/ledger/receipt"
 	"concordat/node/client/credential"
+	"concordat/node/tools/audit/receiptfile"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/receiptfile"
 )
 
 func (a *app) receiptCmd() *cobra.Command {

@@ -12,9 +12,9 @@ import (
 	"concordat/ledger/proof"
 	"concordat/ledger/receipt"
 	"concordat/node/attest/pin"
+	"concordat/node/tools/audit/receiptfile"
 	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/receiptfile"
 )
 
 // proofFlags are the flags of receipt verify that need the proof of an answer.

@@ -25,8 +25,8 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/scitt"
 	"concordat/node/client"
+	"concordat/node/tools/audit/issuer"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/issuer"
 	"concordat/node/tools/outguard"
 )
 

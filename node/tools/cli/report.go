@@ -12,7 +12,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/ledger/base/escape"
-	"concordat/node/tools/auditreport"
+	"concordat/node/tools/audit/auditreport"
 	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/cmdutil"
 )

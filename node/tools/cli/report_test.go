@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/node/tools/auditreport"
+	"concordat/node/tools/audit/auditreport"
 	"concordat/tests/fixture"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"concordat/ledger/receipt"
 	"concordat/ledger/scitt"
-	"concordat/node/tools/issuer"
+	"concordat/node/tools/audit/issuer"
 	"concordat/tests/fixture"
 )
 

@@ -15,10 +15,10 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/receipt"
 	"concordat/node/client/credential"
+	"concordat/node/tools/audit/receiptfile"
 	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/backup"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/receiptfile"
 )
 
 type verifyFlags struct {

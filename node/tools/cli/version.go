@@ -12,7 +12,7 @@ import (
 
 	"concordat/js-apps/runtime/region"
 	"concordat/node/host/run"
-	"concordat/node/tools/explorer"
+	"concordat/node/tools/audit/explorer"
 )
 
 // Version is the version of this release.

@@ -17,7 +17,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
-	"concordat/node/tools/appwords"
+	"concordat/node/tools/audit/appwords"
 )
 
 // The kinds of lines. A loss passes every filter.

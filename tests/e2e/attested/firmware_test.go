@@ -12,7 +12,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/node/attest"
-	"concordat/node/tools/explorer"
+	"concordat/node/tools/audit/explorer"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/follow/alert"
 	"concordat/node/tools/govern/console"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/node/tools/issuer"
+	"concordat/node/tools/audit/issuer"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )

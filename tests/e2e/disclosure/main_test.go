@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/node/tools/audit/disclosed"
 	"concordat/node/tools/cli"
-	"concordat/node/tools/disclosed"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/node/tools/explorer"
+	"concordat/node/tools/audit/explorer"
 	"concordat/tests/fixture"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/service"

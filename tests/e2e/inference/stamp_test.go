@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"concordat/node/app"
-	"concordat/node/tools/explorer"
+	"concordat/node/tools/audit/explorer"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )

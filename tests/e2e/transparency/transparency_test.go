@@ -20,7 +20,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/receipt"
 	"concordat/ledger/scitt"
-	"concordat/node/tools/issuer"
+	"concordat/node/tools/audit/issuer"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/node/client"
+	"concordat/node/tools/audit/disclosed"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/disclosed"
 )
 
 // app is the invocation of the program that runs a command of this package.

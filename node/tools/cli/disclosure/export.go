@@ -16,8 +16,8 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/disclosure"
 	"concordat/ledger/txtime"
+	"concordat/node/tools/audit/disclosed"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/disclosed"
 )
 
 const progressInterval = 2 * time.Second

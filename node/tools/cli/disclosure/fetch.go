@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/node/client"
+	"concordat/node/tools/audit/disclosed"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/disclosed"
 )
 
 const fetchExample = "  concordat disclosure fetch pages --grant audit-2026-03 --table bank.transfers --cert auditor_cert.pem --key auditor_privk.pem --out transfers.csv"

@@ -8,9 +8,9 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/disclosure"
+	"concordat/node/tools/audit/disclosed"
+	"concordat/node/tools/audit/rowtext"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/disclosed"
-	"concordat/node/tools/rowtext"
 )
 
 type proveFlags struct {

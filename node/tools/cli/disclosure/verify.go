@@ -10,9 +10,9 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/proof"
+	"concordat/node/tools/audit/disclosed"
+	"concordat/node/tools/audit/rowtext"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/disclosed"
-	"concordat/node/tools/rowtext"
 )
 
 func (a app) verifyCmd() *cobra.Command {

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/node/client/credential"
+	"concordat/node/tools/audit/explorer"
 	"concordat/node/tools/cli/backup"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/explorer"
 	"concordat/node/tools/webui"
 )
 

@@ -8,8 +8,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"concordat/node/tools/audit/explorer"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/explorer"
 	"concordat/node/tools/webui"
 )
 

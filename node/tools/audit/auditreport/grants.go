@@ -10,7 +10,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
-	"concordat/node/tools/rowtext"
+	"concordat/node/tools/audit/rowtext"
 )
 
 // Grant is one version of a disclosure. Its Period lasts until a vote replaces or removes it.

@@ -2,7 +2,7 @@ package explorer
 
 import (
 	"concordat/governance/history"
-	"concordat/node/tools/receiptfile"
+	"concordat/node/tools/audit/receiptfile"
 )
 
 // Overview is the verdict on the whole ledger.

@@ -9,7 +9,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger/base/diff"
 	"concordat/ledger/base/escape"
-	"concordat/node/tools/rowtext"
+	"concordat/node/tools/audit/rowtext"
 )
 
 // Limits of the short form of a transaction.

@@ -14,7 +14,7 @@ import (
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/txtime"
-	"concordat/node/tools/rowtext"
+	"concordat/node/tools/audit/rowtext"
 )
 
 // Moment is a transaction, with the time in the first signature that covers it.

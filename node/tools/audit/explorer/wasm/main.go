@@ -10,7 +10,7 @@ import (
 	"errors"
 	"syscall/js"
 
-	"concordat/node/tools/explorer"
+	"concordat/node/tools/audit/explorer"
 )
 
 var errNotOpen = errors.New("no ledger is open")

@@ -8,7 +8,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/disclosure"
-	"concordat/node/tools/rowtext"
+	"concordat/node/tools/audit/rowtext"
 )
 
 // Values of Record.Change.

@@ -12,7 +12,7 @@ import (
 	"concordat/ledger/audit"
 	"concordat/ledger/base/escape"
 	"concordat/ledger/receipt"
-	"concordat/node/tools/appwords"
+	"concordat/node/tools/audit/appwords"
 )
 
 // queryRange returns the entries that a query asks for.

@@ -14,7 +14,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"concordat/node/tools/rowtext"
+	"concordat/node/tools/audit/rowtext"
 )
 
 // Users may choose the names of fields, so these bound the columns.

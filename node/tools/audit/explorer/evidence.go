@@ -9,7 +9,7 @@ import (
 	"concordat/ledger/proof"
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
-	"concordat/node/tools/receiptfile"
+	"concordat/node/tools/audit/receiptfile"
 )
 
 // uncheckedSentence is the best that can be said of evidence without the service's certificate.

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"concordat/ledger/disclosure"
-	"concordat/node/tools/rowtext"
+	"concordat/node/tools/audit/rowtext"
 	"concordat/tests/fixture"
 )
 

@@ -27,7 +27,7 @@ import (
 // update makes new vectors. Keys and salts are random, so all of them change.
 var update = flag.Bool("update", false, "write the public vectors again")
 
-const vectorsFile = "../../../tests/vectors/testdata/disclosures.json"
+const vectorsFile = "../../../../tests/vectors/testdata/disclosures.json"
 
 type vectors struct {
 	Certificate string            `json:"service_certificate"`
