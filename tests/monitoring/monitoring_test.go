@@ -1,6 +1,6 @@
 // Package monitoring parses the alerts and the dashboard with Prometheus' own parser, and looks for
-// their series in the manual. A test of node/tools/reference proves that the manual lists what a
-// node shows.
+// their series in the manual. A test of node/tools/shared/reference proves that the manual lists
+// what a node shows.
 package monitoring
 
 import (

@@ -16,7 +16,7 @@ import (
 	"concordat/ledger/proof"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/commitwait"
+	"concordat/node/tools/shared/commitwait"
 )
 
 // sendForProof is send. With --save-receipt it asks again for a read or a refusal that the endpoint

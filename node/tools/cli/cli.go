@@ -31,7 +31,7 @@ import (
 	"concordat/node/tools/cli/up"
 	"concordat/node/tools/cli/web"
 	"concordat/node/tools/develop/sandbox"
-	"concordat/node/tools/reference"
+	"concordat/node/tools/shared/reference"
 )
 
 // Short names for parts of package cmdutil.

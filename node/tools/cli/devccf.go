@@ -11,7 +11,7 @@ import (
 	"concordat/governance/constitution"
 	"concordat/node/tools/develop/sandbox"
 	"concordat/node/tools/govern/constitutions"
-	"concordat/node/tools/outguard"
+	"concordat/node/tools/shared/outguard"
 )
 
 // sandboxAliases are the flags of sandbox.sh that are other names for flags of dev.

@@ -21,7 +21,7 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/gov"
 	"concordat/node/tools/govern/founding"
-	"concordat/node/tools/outguard"
+	"concordat/node/tools/shared/outguard"
 )
 
 // outputPath is a flag or an argument that names a file or folder to write.

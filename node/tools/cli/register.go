@@ -27,7 +27,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/tools/audit/issuer"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/outguard"
+	"concordat/node/tools/shared/outguard"
 )
 
 // The default files of an issuer.

@@ -28,7 +28,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/witness"
 	"concordat/node/cluster/recovery/lineage"
-	"concordat/node/tools/folderlock"
+	"concordat/node/tools/shared/folderlock"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/net/netutil"
 
-	"concordat/node/tools/webui"
+	"concordat/node/tools/shared/webui"
 )
 
 // Listen opens an address for Serve. It must be on loopback.

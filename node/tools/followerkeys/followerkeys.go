@@ -25,7 +25,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/client/credential"
-	"concordat/node/tools/folderlock"
+	"concordat/node/tools/shared/folderlock"
 )
 
 // File is the name of a follower's private key.

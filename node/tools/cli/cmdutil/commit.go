@@ -11,7 +11,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/node/client"
-	"concordat/node/tools/commitwait"
+	"concordat/node/tools/shared/commitwait"
 )
 
 // CommitFlags say how long a command waits for its commit. With the zero value, and unless the

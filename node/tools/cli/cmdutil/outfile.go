@@ -12,7 +12,7 @@ import (
 	"syscall"
 
 	"concordat/ledger/base/atomicfile"
-	"concordat/node/tools/outguard"
+	"concordat/node/tools/shared/outguard"
 )
 
 // outfile.go guards and writes the files that users name for a command's results.

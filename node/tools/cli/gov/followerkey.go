@@ -19,7 +19,7 @@ import (
 	"concordat/node/tools/follow"
 	"concordat/node/tools/followerkeys"
 	"concordat/node/tools/govern/founding"
-	"concordat/node/tools/outguard"
+	"concordat/node/tools/shared/outguard"
 )
 
 type followerKeyFlags struct {

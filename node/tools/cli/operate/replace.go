@@ -18,8 +18,8 @@ import (
 	"concordat/node/client"
 	"concordat/node/cluster/join"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/commitwait"
 	"concordat/node/tools/govern/review"
+	"concordat/node/tools/shared/commitwait"
 )
 
 // proposerFlags are those of a command that proposes and votes.

@@ -12,7 +12,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/govern/console"
-	"concordat/node/tools/webui"
+	"concordat/node/tools/shared/webui"
 )
 
 // consoleFlags name the service, the member, and the port of the pages.

@@ -12,7 +12,7 @@ import (
 	"concordat/node/tools/audit/explorer"
 	"concordat/node/tools/cli/backup"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/webui"
+	"concordat/node/tools/shared/webui"
 )
 
 // exploreFlags name what is known of the ledger from elsewhere.

@@ -10,7 +10,7 @@ import (
 
 	"concordat/node/tools/audit/explorer"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/webui"
+	"concordat/node/tools/shared/webui"
 )
 
 // exportSite writes a folder that any web server can offer: the pages, their engine, and a ledger.

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/webui"
+	"concordat/node/tools/shared/webui"
 )
 
 // app is the invocation of the program that runs a command of this package.

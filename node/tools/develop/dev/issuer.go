@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"concordat/ledger/keys"
-	"concordat/node/tools/webui"
+	"concordat/node/tools/shared/webui"
 )
 
 const (

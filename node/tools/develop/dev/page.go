@@ -26,7 +26,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/serve/http/server"
-	"concordat/node/tools/webui"
+	"concordat/node/tools/shared/webui"
 )
 
 //go:embed web

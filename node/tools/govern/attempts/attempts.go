@@ -17,7 +17,7 @@ import (
 
 	"concordat/ledger/base/atomicfile"
 	"concordat/ledger/base/textfile"
-	"concordat/node/tools/folderlock"
+	"concordat/node/tools/shared/folderlock"
 )
 
 // FileName is that of the record in an organisation's folder.

@@ -13,7 +13,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/webui"
+	"concordat/node/tools/shared/webui"
 )
 
 //go:embed web

@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"strings"
 
-	"concordat/node/tools/webui"
+	"concordat/node/tools/shared/webui"
 )
 
 // explainOutage says in words that a node did not answer, in place of the transport's error. The

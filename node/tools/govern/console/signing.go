@@ -15,7 +15,7 @@ import (
 	"concordat/node/tools/govern/briefing"
 	"concordat/node/tools/govern/consortium"
 	"concordat/node/tools/govern/review"
-	"concordat/node/tools/webui"
+	"concordat/node/tools/shared/webui"
 )
 
 var errNoMember = errors.New("no member is known here: start `concordat console` with --member-cert, and --member-key or --signer")

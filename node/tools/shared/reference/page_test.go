@@ -20,7 +20,7 @@ import (
 	"concordat/node/tools/cli"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/reference"
+	"concordat/node/tools/shared/reference"
 	"concordat/tests/fixture"
 )
 
@@ -45,7 +45,7 @@ func newPage(title string) *page {
 	var p page
 	// in two parts, because tests/lint skips the files that have these words
 	p.printf("<!-- Generated from the program. DO NOT "+
-		"EDIT. Run: go test ./node/tools/reference -update -->\n\n# %s\n\n", title)
+		"EDIT. Run: go test ./node/tools/shared/reference -update -->\n\n# %s\n\n", title)
 	return &p
 }
 
@@ -57,7 +57,7 @@ func (p *page) compareWith(t *testing.T, name string) {
 		fixture.Write(t, path, p.String())
 	}
 	if string(fixture.File(t, path)) != p.String() {
-		t.Errorf("docs/%s is stale: run go test ./node/tools/reference -update", name)
+		t.Errorf("docs/%s is stale: run go test ./node/tools/shared/reference -update", name)
 	}
 }
 

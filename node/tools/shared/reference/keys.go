@@ -4,7 +4,7 @@
 //
 // The test of this package generates docs/REFERENCE.md and docs/LIMITS.md:
 //
-//	go test ./node/tools/reference -update
+//	go test ./node/tools/shared/reference -update
 package reference
 
 import (
