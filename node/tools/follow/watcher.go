@@ -16,7 +16,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/host/outputs"
 	"concordat/node/tools/follow/alert"
-	"concordat/node/tools/followerkeys"
+	"concordat/node/tools/follow/followerkeys"
 	"concordat/node/tools/recover/backup"
 )
 

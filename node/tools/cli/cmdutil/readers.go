@@ -19,7 +19,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/client/credential"
 	"concordat/node/client/profile"
-	"concordat/node/tools/followerkeys"
+	"concordat/node/tools/follow/followerkeys"
 	"concordat/node/tools/govern/founding"
 )
 

@@ -25,7 +25,7 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/follow/alert"
-	"concordat/node/tools/followerkeys"
+	"concordat/node/tools/follow/followerkeys"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/recover/backup"
 )

@@ -17,7 +17,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/followerkeys"
+	"concordat/node/tools/follow/followerkeys"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/shared/outguard"
 )

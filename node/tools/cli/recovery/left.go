@@ -5,7 +5,7 @@ package recovery
 import (
 	"context"
 
-	"concordat/node/tools/followerkeys"
+	"concordat/node/tools/follow/followerkeys"
 	"concordat/node/tools/govern/founding"
 )
 

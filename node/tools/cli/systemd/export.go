@@ -21,7 +21,7 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/up"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/followerkeys"
+	"concordat/node/tools/follow/followerkeys"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/govern/move"
 	"concordat/node/tools/operate/units"

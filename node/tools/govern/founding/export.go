@@ -19,7 +19,7 @@ import (
 	"concordat/node/client/profile"
 	"concordat/node/cluster/transfer/catchup"
 	"concordat/node/host/config"
-	"concordat/node/tools/followerkeys"
+	"concordat/node/tools/follow/followerkeys"
 	"concordat/node/tools/govern/attempts"
 )
 

@@ -19,7 +19,7 @@ import (
 	"concordat/ledger/base/foreign"
 	"concordat/ledger/keys"
 	"concordat/node/client"
-	"concordat/node/tools/followerkeys"
+	"concordat/node/tools/follow/followerkeys"
 )
 
 // UnitsDir has the exports of an organisation whose node and follower run under systemd.

@@ -14,7 +14,7 @@ import (
 
 	"concordat/ledger/base/silence"
 	"concordat/node/client"
-	"concordat/node/tools/followerkeys"
+	"concordat/node/tools/follow/followerkeys"
 	"concordat/node/tools/operate/seeds"
 )
 

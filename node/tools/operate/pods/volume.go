@@ -24,7 +24,7 @@ import (
 	"concordat/node/cluster/boot"
 	"concordat/node/host/config"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/followerkeys"
+	"concordat/node/tools/follow/followerkeys"
 	"concordat/node/tools/govern/attempts"
 	"concordat/node/tools/govern/founding"
 )

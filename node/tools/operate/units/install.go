@@ -20,7 +20,7 @@ import (
 	"concordat/node/attest/platform"
 	"concordat/node/host/config"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/followerkeys"
+	"concordat/node/tools/follow/followerkeys"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/operate/pods"
 )

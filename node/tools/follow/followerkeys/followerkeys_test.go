@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"concordat/node/tools/followerkeys"
+	"concordat/node/tools/follow/followerkeys"
 	"concordat/tests/fixture"
 )
 
