@@ -41,8 +41,8 @@ import (
 	"concordat/node/serve/admission"
 	"concordat/node/serve/endpoints"
 	"concordat/node/serve/endpoints/operator"
-	"concordat/node/serve/history"
-	"concordat/node/serve/history/index"
+	"concordat/node/serve/historical"
+	"concordat/node/serve/historical/index"
 	"concordat/node/serve/http/frontend"
 	"concordat/node/serve/http/server"
 	"concordat/node/serve/timeline"
@@ -90,7 +90,7 @@ type Node struct {
 	replica atomic.Pointer[consensus.Replica]
 
 	endpoints  *endpoints.Set
-	history    *history.Cache
+	history    *historical.Cache
 	archive    *archive.Archive // nil without ledger.archive_url
 	index      *index.Index
 	scrubber   *scrub.Scrubber

@@ -16,7 +16,7 @@ import (
 	"concordat/node/cluster/recovery"
 	"concordat/node/host/config"
 	"concordat/node/serve/endpoints"
-	"concordat/node/serve/history/index"
+	"concordat/node/serve/historical/index"
 	"concordat/node/serve/http/frontend"
 	"concordat/node/serve/http/server"
 	"concordat/node/serve/scheduler"

@@ -6,7 +6,7 @@ import (
 	"concordat/consensus"
 	"concordat/ledger"
 	"concordat/node/serve/admission"
-	"concordat/node/serve/history"
+	"concordat/node/serve/historical"
 	"concordat/tests/fixture"
 )
 
@@ -27,7 +27,7 @@ func TestKeysDependOnWhatTheGroupCommitted(t *testing.T) {
 // The hooks of the state run when the group has committed, which a loss of power can take back.
 func TestClientsAreNotToldOfWhatOnlyTheGroupCommitted(t *testing.T) {
 	f := newRenewalFixture(t)
-	f.history, f.writes = history.New(history.Config{}), admission.NewGate(1)
+	f.history, f.writes = historical.New(historical.Config{}), admission.NewGate(1)
 	f.onSignatureCommitted(ledger.TxID{View: 2, Seqno: 7}, ledger.MapWrites{})
 	fixture.Equal(t, operatorView{f.Node, f.cluster, f.recovery}.LastSigned(), 0)
 }

@@ -16,8 +16,8 @@ import (
 	"concordat/node/host/conditions"
 	"concordat/node/serve/endpoints"
 	"concordat/node/serve/endpoints/operator"
-	"concordat/node/serve/history"
-	"concordat/node/serve/history/index"
+	"concordat/node/serve/historical"
+	"concordat/node/serve/historical/index"
 	"concordat/node/serve/http/frontend"
 	"concordat/node/serve/http/server"
 	"concordat/node/storage/capacity"
@@ -29,10 +29,10 @@ func (n *Node) wireEndpoints() (err error) {
 	o := &n.opts
 	lost := func() ledger.Seqno { return n.cluster.Lost().Last.Seqno }
 	reader := n.newHistoryReader()
-	n.history = history.New(history.Config{
+	n.history = historical.New(historical.Config{
 		Reader: reader, Committed: n.cluster.Committed, LostThrough: lost,
 		SoftLimit: n.historyCacheSize(), Now: o.Now,
-		Identities: history.NewIdentities(history.IdentitiesConfig{
+		Identities: historical.NewIdentities(historical.IdentitiesConfig{
 			State: n.cluster.Begin, Service: n.id.serviceIssuer, Read: reader.Public,
 			Rand: o.Random, Certified: n.certificates.certified.Load,
 		}),
@@ -96,8 +96,8 @@ func (n *Node) newHybridOverride() func() bool {
 	}
 }
 
-func (n *Node) newHistoryReader() history.Reader {
-	return history.Reader{
+func (n *Node) newHistoryReader() historical.Reader {
+	return historical.Reader{
 		Source: &n.cluster.LedgerReader, Secrets: n.secrets, ViewAt: n.cluster.ViewAt,
 		NewestSecretRow: n.cluster.NewestSecretRow, Archive: n.archive, Lacks: n.lacksEntry,
 		OnFailure: n.suspectEntry,

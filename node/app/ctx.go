@@ -10,7 +10,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/kv"
 	"concordat/node/serve/endpoints/native"
-	"concordat/node/serve/history"
+	"concordat/node/serve/historical"
 	"concordat/node/serve/http/frontend"
 )
 
@@ -179,8 +179,8 @@ func (e *endpoint) serveRequest(host *native.Host, fc *frontend.Context) error {
 	c := &Ctx{fc: fc, host: host, endpoint: e, caller: identityToCaller(fc.Caller)}
 	defer c.releasePastTxs()
 	if e.mode == frontend.Historical {
-		text, _ := fc.Req.Lookup(history.TxIDHeader)
-		t, err := history.Query(fc, host.Historical, text)
+		text, _ := fc.Req.Lookup(historical.TxIDHeader)
+		t, err := historical.Query(fc, host.Historical, text)
 		if err != nil || t == nil {
 			return err
 		}

@@ -12,14 +12,14 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/kv"
 	"concordat/ledger/receipt"
-	"concordat/node/serve/history"
+	"concordat/node/serve/historical"
 	"concordat/node/serve/http/frontend"
 )
 
 // Past is one committed transaction. As a Tx it shows only the writes of that transaction: a key
 // that it did not write has no value.
 type Past struct {
-	t  *history.Transaction
+	t  *historical.Transaction
 	c  *Ctx
 	tx *kv.Tx // nil while it is not read
 }
@@ -94,7 +94,7 @@ const CodeTransactionInvalid = frontend.CodeTransactionInvalid
 // it with the request's own id. The error is an *Error: a 404 with CodeTransactionInvalid if the
 // transaction was rolled back, or if its part of the ledger is lost.
 func (c *Ctx) At(id ledger.TxID, timeout time.Duration) (p *Past, ready bool, err error) {
-	t, err := history.Await(c.fc, c.host.Historical, id, timeout)
+	t, err := historical.Await(c.fc, c.host.Historical, id, timeout)
 	if err != nil || t == nil {
 		return nil, false, err
 	}

@@ -8,8 +8,8 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
 	"concordat/node/serve/endpoints/native"
-	"concordat/node/serve/history"
-	"concordat/node/serve/history/index"
+	"concordat/node/serve/historical"
+	"concordat/node/serve/historical/index"
 )
 
 // Index asks the node to index the transactions that write to these maps of the application.
@@ -61,7 +61,7 @@ func (c *Ctx) Writes(mapName string, key []byte, first, last ledger.Seqno) (seqn
 	through ledger.Seqno, err error) {
 	a, err := c.host.Index.Find(mapName, key, first, last)
 	if err != nil {
-		return nil, 0, history.ExplainIndexError(err)
+		return nil, 0, historical.ExplainIndexError(err)
 	}
 	return a.Seqnos, a.Through, nil
 }
@@ -105,7 +105,7 @@ func (m Map[K, V]) WritesIn(c *Ctx, key K, s Span) (seqnos []ledger.Seqno, throu
 	for deadline := time.Now().Add(s.Timeout); ; first = through + 1 {
 		a, err := c.host.Index.FindSome(m.name, k, first, s.Last, s.Limit)
 		if err != nil {
-			return nil, 0, history.ExplainIndexError(err)
+			return nil, 0, historical.ExplainIndexError(err)
 		}
 		through = max(a.Through, first-1)
 		if len(a.Seqnos) > 0 || through >= s.Last || !c.awaitIndex(deadline) {
@@ -126,7 +126,7 @@ func (m Map[K, V]) LastWrite(c *Ctx, key K, atOrBefore ledger.Seqno,
 	for deadline := time.Now().Add(timeout); ; {
 		seqno, ready, err = c.host.Index.FindLast(m.name, k, atOrBefore)
 		if ready || err != nil || !c.awaitIndex(deadline) {
-			return seqno, ready, history.ExplainIndexError(err)
+			return seqno, ready, historical.ExplainIndexError(err)
 		}
 	}
 }

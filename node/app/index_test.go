@@ -7,7 +7,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/node/serve/endpoints/native"
-	"concordat/node/serve/history/index"
+	"concordat/node/serve/historical/index"
 	"concordat/node/serve/http/frontend"
 	"concordat/tests/fixture"
 )

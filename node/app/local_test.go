@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/node/serve/history"
+	"concordat/node/serve/historical"
 )
 
 // A function of OnLocalCommit gets the id before the client does, and may put it anywhere in the
@@ -118,10 +118,10 @@ func TestTheStoreAfterCommit(t *testing.T) {
 func TestLongHistoricalRangeFitsInMemory(t *testing.T) {
 	notes := NewMap("notes", String, String)
 	const many = 5000
-	txs := make([]*history.Transaction, many)
+	txs := make([]*historical.Transaction, many)
 	for i := range txs {
 		w := []ledger.Write{{Key: []byte("k"), Value: fmt.Append(nil, i)}}
-		txs[i] = &history.Transaction{
+		txs[i] = &historical.Transaction{
 			ID:     ledger.TxID{View: 2, Seqno: uint64(i + 1)},
 			Writes: ledger.WriteSet{{Name: "notes", Writes: w}},
 		}

@@ -18,7 +18,7 @@ import (
 	"concordat/ledger/prefix"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
-	"concordat/node/serve/history"
+	"concordat/node/serve/historical"
 )
 
 // LedgerReader reads the committed ledger. Entries that this node lacks come from other nodes.
@@ -29,10 +29,10 @@ type LedgerReader struct {
 	channels *Channels
 	// startup is the seqno of the snapshot that this node started from, 0 for none.
 	startup     atomic.Uint64
-	groupReader history.RemoteSource
+	groupReader historical.RemoteSource
 	// backfillReader also reads from nodes that left the group. It is for backfill of the ledger
 	// before the snapshot.
-	backfillReader history.RemoteSource
+	backfillReader historical.RemoteSource
 	backfilled     atomic.Bool // backfill is complete and verified
 	coverage       membership.LedgerCoverage
 	storage        storageCache
@@ -52,7 +52,7 @@ func (p *LedgerReader) initReaders(n *Nodes, c *Channels) {
 }
 
 // bindReader makes a reader ask the nodes of a list for entries.
-func (p *LedgerReader) bindReader(r *history.RemoteSource, nodes func() []peer.Address) {
+func (p *LedgerReader) bindReader(r *historical.RemoteSource, nodes func() []peer.Address) {
 	r.Archive, r.OnDamage = p.cfg.Archive, p.cfg.Suspect
 	r.PeerCount = func() int { return len(nodes()) }
 	r.Fetch = func(ctx context.Context, other int, first, last ledger.Seqno, enough int,

@@ -16,7 +16,7 @@ import (
 	"concordat/ledger/base/silence"
 	"concordat/ledger/chunk"
 	"concordat/node/cluster/peer"
-	"concordat/node/serve/history"
+	"concordat/node/serve/historical"
 	"concordat/node/storage/scrub"
 )
 
@@ -45,7 +45,7 @@ func (p *LedgerReader) FirstSettled() ledger.Seqno {
 }
 
 // EntrySources returns a source for each other node that may have old entries.
-func (p *LedgerReader) EntrySources() []history.ReadFunc { return p.backfillReader.EachPeer() }
+func (p *LedgerReader) EntrySources() []historical.ReadFunc { return p.backfillReader.EachPeer() }
 
 // AdoptFiles makes the ledger use the files that are in its folders now, up to a seqno.
 func (p *LedgerReader) AdoptFiles(upTo ledger.Seqno) error {

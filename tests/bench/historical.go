@@ -9,13 +9,13 @@ import (
 	"strconv"
 	"time"
 
-	"concordat/node/serve/history"
+	"concordat/node/serve/historical"
 	"concordat/node/tools/develop/load"
 )
 
 func historicalRequest(path, id string) []byte {
 	return fmt.Appendf(nil, "GET %s HTTP/1.1\r\nhost: bench\r\n%s: %s\r\n\r\n", path,
-		history.TxIDHeader, id)
+		historical.TxIDHeader, id)
 }
 
 // withWaitHeader makes a request wait for its commit.
@@ -25,7 +25,7 @@ func withWaitHeader(request []byte) []byte {
 
 // writeCommitted writes a value, waits for the commit, and returns the transaction's id.
 func (c *clientConn) writeCommitted(text []byte) (string, error) {
-	c.CaptureHeader = history.TxIDHeader
+	c.CaptureHeader = historical.TxIDHeader
 	a, err := c.roundTrip(withWaitHeader(text))
 	if err != nil || len(a.Captured) == 0 {
 		return "", fmt.Errorf("a write was not answered with its transaction: %w", err)

@@ -180,7 +180,7 @@ type listing struct {
 }
 
 // former are names that packages had when they stood elsewhere.
-var former = map[string]string{"node/serve/http/server": "httpd", "node/serve/history": "historical"}
+var former = map[string]string{"node/serve/http/server": "httpd", "node/serve/historical": "historical"}
 
 func byName(p *types.Package) string {
 	return cmp.Or(former[strings.TrimPrefix(p.Path(), module)], p.Name())

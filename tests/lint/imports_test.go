@@ -22,7 +22,7 @@ var rooms = []struct {
 	{"node/serve/endpoints/native", []string{"consensus", "governance", "js-apps/bundle", "js-apps/runtime", "node/serve/http/server", "node/serve/endpoints/operator", "node/serve/endpoints/gov", "node/tools/cli"}},
 	{"node/cluster", []string{"node/serve/http/server", "node/serve/http/frontend", "node/serve/endpoints", "node/serve/auth", "node/cluster/recovery", "node/host/config", "node/tools/cli"}},
 	{"governance/certs", []string{"consensus", "js-apps", "node"}},
-	{"node/serve/history/index", []string{"consensus", "js-apps", "governance", "node/serve/http/server", "node/serve/http/frontend", "node/serve/endpoints/operator"}},
+	{"node/serve/historical/index", []string{"consensus", "js-apps", "governance", "node/serve/http/server", "node/serve/http/frontend", "node/serve/endpoints/operator"}},
 	{"node/cluster/recovery/private", []string{"governance", "js-apps", "node/serve/http/server", "node/serve/http/frontend", "node/serve/endpoints/operator"}},
 	{"node/serve/auth/jwks", []string{"consensus", "node/serve/http/server", "node/serve/endpoints/gov", "node/serve/endpoints/operator"}},
 	{"node/custom", []string{"consensus", "node/serve/http/server", "node/serve/endpoints/gov", "node/serve/endpoints/operator"}},

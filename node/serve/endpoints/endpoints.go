@@ -35,8 +35,8 @@ import (
 	"concordat/node/serve/endpoints/monitor"
 	"concordat/node/serve/endpoints/native"
 	"concordat/node/serve/endpoints/operator"
-	"concordat/node/serve/history"
-	"concordat/node/serve/history/index"
+	"concordat/node/serve/historical"
+	"concordat/node/serve/historical/index"
 	"concordat/node/serve/http/frontend"
 	"concordat/node/storage/keyrings"
 
@@ -72,7 +72,7 @@ type Config struct {
 	Cluster       *cluster.Cluster
 	Governance    *governance.Node
 	Verifiers     attest.Registry // for the evidence of joining nodes, and for scripts
-	History       *history.Cache
+	History       *historical.Cache
 	Index         *index.Index
 	Timeline      *timeline.Timeline
 	Files         *operator.FileStore

@@ -13,8 +13,8 @@ import (
 	"concordat/js-apps/onnx/protocol"
 	"concordat/js-apps/onnx/tensor"
 	"concordat/ledger"
-	"concordat/node/serve/history"
-	"concordat/node/serve/history/index"
+	"concordat/node/serve/historical"
+	"concordat/node/serve/historical/index"
 	"concordat/node/serve/http/frontend"
 )
 
@@ -31,7 +31,7 @@ const renderFactor = 4
 // safe for concurrent use.
 type Service struct {
 	Store   Runner
-	History *history.Cache
+	History *historical.Cache
 	Index   *index.Index
 	Random  io.Reader // for salts
 	Program string    // its version

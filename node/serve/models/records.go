@@ -16,7 +16,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/padding"
-	"concordat/node/serve/history"
+	"concordat/node/serve/historical"
 	"concordat/node/serve/http/frontend"
 )
 
@@ -180,7 +180,7 @@ func (s *Service) loadRecords(c *frontend.Context, v *Version,
 	ctx, cancel := context.WithTimeout(c.Ctx, commitWaitTimeout)
 	defer cancel()
 	_ = c.Ledger().WaitCommitted(ctx, id) // Query says what became of it
-	t, err := history.Query(c, s.History, txid)
+	t, err := historical.Query(c, s.History, txid)
 	if t == nil && err == nil { // the protocol's clients do not ask again after a 202
 		c.Resp.Reset()
 		t, err = s.History.Fetch(c.Ctx, id.Seqno)
@@ -252,7 +252,7 @@ func (s *Service) handleRecordedTransactions(c *frontend.Context) error {
 	last := c.Ledger().Committed().Seqno
 	found, err := s.Index.Find(RecordsTable, []byte(recordsKey(v)), from, last)
 	if err != nil {
-		return history.ExplainIndexError(err)
+		return historical.ExplainIndexError(err)
 	}
 	out := transactionPage{Transactions: []string{}}
 	for _, seqno := range found.Seqnos {

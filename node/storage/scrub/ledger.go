@@ -11,7 +11,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/reader"
-	"concordat/node/serve/history"
+	"concordat/node/serve/historical"
 	"concordat/node/storage/archive"
 )
 
@@ -29,7 +29,7 @@ type Ledger struct {
 	// Verify is history.Cache.VerifyFile.
 	Verify func(first ledger.Seqno, walk func(func(raw []byte) error) error) error
 	// Peers returns a source for each other node.
-	Peers func() []history.ReadFunc
+	Peers func() []historical.ReadFunc
 	// Adopt makes the node use the files that are in its folders now, up to a seqno.
 	Adopt func(upTo ledger.Seqno) error
 
@@ -136,7 +136,7 @@ func (l *Ledger) verify(f File, pace func(int) error) error {
 			return walkSource(l.Archive.ReadRun, name, paced(yield, pace))
 		})
 	}
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, history.ErrNoSecret) {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, historical.ErrNoSecret) {
 		return nil
 	}
 	return err
@@ -163,7 +163,7 @@ func paced(yield func([]byte) error, pace func(int) error) func(chunk.Item) erro
 }
 
 // walkSource yields the entries of a file as a source has them.
-func walkSource(read history.ReadFunc, name chunk.Name, yield func(chunk.Item) error) error {
+func walkSource(read historical.ReadFunc, name chunk.Name, yield func(chunk.Item) error) error {
 	for next := name.First; next <= name.Last; {
 		raw, to, err := read(next, name.Last, pieceBytes)
 		if err == nil {

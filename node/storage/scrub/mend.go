@@ -12,7 +12,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/node/serve/history"
+	"concordat/node/serve/historical"
 )
 
 // stagingDir is the folder in the ledger directory that has a copy until it is verified.
@@ -51,7 +51,7 @@ func (l *Ledger) adopt(f File) error {
 }
 
 // listSources returns all that may have a file, the nearest first.
-func (l *Ledger) listSources(name chunk.Name) (list []history.ReadFunc) {
+func (l *Ledger) listSources(name chunk.Name) (list []historical.ReadFunc) {
 	for _, dir := range l.Dirs[1:] {
 		list = append(list, func(first, last ledger.Seqno, size int) ([]byte, ledger.Seqno, error) {
 			return chunk.ReadRunFromFile(chunk.OS, dir, name, first, last, size)
@@ -92,7 +92,7 @@ func (l *Ledger) stageGoodCopy(ctx context.Context, dir string, want chunk.Name,
 }
 
 // stageCopy empties dir, and writes the first file of the wanted entries into it.
-func (l *Ledger) stageCopy(dir string, source history.ReadFunc, want chunk.Name,
+func (l *Ledger) stageCopy(dir string, source historical.ReadFunc, want chunk.Name,
 	pace func(int) error) (chunk.Name, error) {
 	if err := os.RemoveAll(dir); err != nil {
 		return want, err

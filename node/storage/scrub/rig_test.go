@@ -12,7 +12,7 @@ import (
 	"concordat/ledger/merkle"
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
-	"concordat/node/serve/history"
+	"concordat/node/serve/historical"
 	"concordat/tests/fixture"
 )
 
@@ -31,7 +31,7 @@ type rig struct {
 	t         *testing.T
 	dir, good string   // good has the files as they were written
 	peers     []string // their folders
-	reader    *history.Reader
+	reader    *historical.Reader
 	adopted   int
 	log       fixture.Log
 }
@@ -40,8 +40,8 @@ func newRig(t *testing.T) *rig {
 	r := &rig{t: t, good: t.TempDir()}
 	secrets := writeLedger(t, r.good, 1)
 	r.dir = r.copyGood()
-	cache := history.New(history.Config{
-		Reader: history.Reader{
+	cache := historical.New(historical.Config{
+		Reader: historical.Reader{
 			Source: r, Secrets: secrets, OnFailure: func(s ledger.Seqno) { r.Suspect(s) },
 			ViewAt: func(ledger.Seqno) (ledger.View, bool) { return view, true },
 		},
@@ -112,7 +112,7 @@ func (r *rig) Copies(seqno ledger.Seqno) []func() []byte {
 	return []func() []byte{func() []byte { return fixture.Must(r.readFrom(r.good, seqno))(r.t) }}
 }
 
-func (r *rig) listPeers() (list []history.ReadFunc) {
+func (r *rig) listPeers() (list []historical.ReadFunc) {
 	for _, dir := range r.peers {
 		list = append(list, func(first, _ ledger.Seqno, _ int) ([]byte, ledger.Seqno, error) {
 			raw, err := r.readFrom(dir, first)

@@ -7,7 +7,7 @@ import (
 
 	"concordat/node/serve/auth/policy"
 	"concordat/node/serve/endpoints/native"
-	"concordat/node/serve/history"
+	"concordat/node/serve/historical"
 	"concordat/node/serve/http/frontend"
 )
 
@@ -23,8 +23,8 @@ func newHistoricalApp(h native.Host) (*native.App, error) {
 	return &native.App{Endpoints: []frontend.Endpoint{
 		{Verb: "GET", Path: "/past/{id}", Auth: users, Mode: frontend.Historical,
 			Handler: func(c *frontend.Context) error {
-				text, _ := c.Req.Lookup(history.TxIDHeader)
-				t, err := history.Query(c, h.Historical, text)
+				text, _ := c.Req.Lookup(historical.TxIDHeader)
+				t, err := historical.Query(c, h.Historical, text)
 				if err != nil || t == nil {
 					return err
 				}

@@ -6,7 +6,7 @@ import (
 	"bytes"
 	"fmt"
 
-	"concordat/node/serve/history"
+	"concordat/node/serve/historical"
 	"concordat/node/tools/develop/load"
 )
 
@@ -14,7 +14,7 @@ import (
 // Receive returns when the write is committed.
 func NewCaller(h *load.HTTP) load.Caller {
 	p := &commitPoller{HTTP: h}
-	h.CaptureHeader, h.Check = history.TxIDHeader, func(a *load.Response) error {
+	h.CaptureHeader, h.Check = historical.TxIDHeader, func(a *load.Response) error {
 		p.id = a.Captured
 		return nil
 	}

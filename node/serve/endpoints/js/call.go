@@ -8,7 +8,7 @@ import (
 	"concordat/js-apps/api"
 	"concordat/js-apps/runtime"
 	"concordat/ledger/base/jsondoc"
-	"concordat/node/serve/history"
+	"concordat/node/serve/historical"
 	"concordat/node/serve/http/frontend"
 )
 
@@ -93,7 +93,7 @@ func (a *App) callHandler(c *frontend.Context, h *api.Host) error {
 	if r.Error != nil {
 		exception := locateFailure(r.Error, m.Module, deployedModules{c.Tx(), a})
 		exception.Response = a.failureError(r.Error, o)
-		if e, ok := errors.AsType[*frontend.Error](history.ExplainIndexError(h.HistoryErr)); ok {
+		if e, ok := errors.AsType[*frontend.Error](historical.ExplainIndexError(h.HistoryErr)); ok {
 			exception.Response = e // the client learns which transactions are missing
 		}
 		return exception

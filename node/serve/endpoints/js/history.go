@@ -8,15 +8,15 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/ledger/merkle"
-	"concordat/node/serve/history"
+	"concordat/node/serve/historical"
 	"concordat/node/serve/http/frontend"
 )
 
 // handleHistorical runs a handler on the state of a past transaction, named by a request header
 // (docs/spec/http.md, Past transactions).
 func (a *App) handleHistorical(c *frontend.Context) error {
-	text, _ := c.Req.Lookup(history.TxIDHeader)
-	t, err := history.Query(c, a.cfg.Historical, text)
+	text, _ := c.Req.Lookup(historical.TxIDHeader)
+	t, err := historical.Query(c, a.cfg.Historical, text)
 	if err != nil || t == nil {
 		return err
 	}
@@ -27,17 +27,17 @@ func (a *App) handleHistorical(c *frontend.Context) error {
 
 // newHistoricalState returns a transaction in the shape that scripts see. Its parts are made when a
 // script uses them.
-func newHistoricalState(t *history.Transaction) *api.State {
+func newHistoricalState(t *historical.Transaction) *api.State {
 	return &api.State{
 		ID: t.ID, Begin: t.Begin,
 		MakeReceipt: func() (*api.Receipt, error) { return buildReceipt(t) },
 	}
 }
 
-func buildReceipt(t *history.Transaction) (*api.Receipt, error) {
+func buildReceipt(t *historical.Transaction) (*api.Receipt, error) {
 	// If no service on the ledger endorsed the signer, the script still gets the rest.
 	endorsements, err := t.Certificates()
-	if err != nil && !errors.Is(err, history.ErrUnendorsed) {
+	if err != nil && !errors.Is(err, historical.ErrUnendorsed) {
 		return nil, err
 	}
 	r := &api.Receipt{
@@ -50,7 +50,7 @@ func buildReceipt(t *history.Transaction) (*api.Receipt, error) {
 }
 
 // addProof fills in the path from the transaction to the signed root.
-func addProof(r *api.Receipt, t *history.Transaction) error {
+func addProof(r *api.Receipt, t *historical.Transaction) error {
 	if t.IsSig {
 		r.Root = t.Cover.Tree.Root()
 		return nil
@@ -75,7 +75,7 @@ func toProofSteps(path []merkle.Step) []api.ProofStep {
 }
 
 // rangeView is ccf.historical for one call.
-type rangeView struct{ cache *history.Cache }
+type rangeView struct{ cache *historical.Cache }
 
 // StateRange implements api.HistoricalView.
 func (v rangeView) StateRange(_ context.Context, r api.RangeRequest) ([]*api.State, error) {

@@ -13,7 +13,7 @@ import (
 	"concordat/ledger/merkle"
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
-	"concordat/node/serve/history"
+	"concordat/node/serve/historical"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/memory"
 )
@@ -66,10 +66,10 @@ func (l *pastLedger) ReadRun(first, last ledger.Seqno, _ int) ([]byte, ledger.Se
 	return bytes.Join(l.entries[first-1:last], nil), last, nil
 }
 
-func (l *pastLedger) newCache(softLimit int) *history.Cache {
+func (l *pastLedger) newCache(softLimit int) *historical.Cache {
 	last := ledger.TxID{View: 2, Seqno: uint64(len(l.entries))}
-	cache := history.New(history.Config{
-		Reader: history.Reader{Source: l, Secrets: &l.secrets,
+	cache := historical.New(historical.Config{
+		Reader: historical.Reader{Source: l, Secrets: &l.secrets,
 			ViewAt: func(ledger.Seqno) (ledger.View, bool) { return last.View, true }},
 		Committed: func() ledger.TxID { return last }, Now: time.Now, SoftLimit: softLimit,
 	})
@@ -86,7 +86,7 @@ func (m oneModule) Version() string              { return string(m) }
 func (m oneModule) Module(string) ([]byte, bool) { return []byte(m), true }
 
 // awaitRange polls for the first transactions, as a client does.
-func awaitRange(t testing.TB, cache *history.Cache, handle uint64, count int) {
+func awaitRange(t testing.TB, cache *historical.Cache, handle uint64, count int) {
 	for fixture.Must(cache.Range(handle, 1, uint64(count), time.Hour))(t) == nil {
 		time.Sleep(5 * time.Millisecond)
 	}
@@ -94,7 +94,7 @@ func awaitRange(t testing.TB, cache *history.Cache, handle uint64, count int) {
 
 // readRange fetches the first transactions, and returns what a script makes of their states. The
 // script has the default heap.
-func readRange(t testing.TB, apps *api.Apps, cache *history.Cache, count int, use string) string {
+func readRange(t testing.TB, apps *api.Apps, cache *historical.Cache, count int, use string) string {
 	awaitRange(t, cache, 1, count)
 	defer cache.Drop(1)
 	source := fmt.Sprintf(`export function f() {

@@ -8,7 +8,7 @@ import (
 	"concordat/js-apps/api"
 	"concordat/ledger"
 	"concordat/ledger/kv"
-	"concordat/node/serve/history/index"
+	"concordat/node/serve/historical/index"
 )
 
 // indexView is concordat.index for one call, limited to the maps that the endpoint declared.

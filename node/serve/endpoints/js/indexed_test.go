@@ -16,7 +16,7 @@ import (
 	"concordat/node/host/outputs"
 	"concordat/node/serve/auth/policy"
 	"concordat/node/serve/endpoints/native"
-	"concordat/node/serve/history/index"
+	"concordat/node/serve/historical/index"
 )
 
 // The index watches the maps of all endpoints from each deployment on. An endpoint that cannot be

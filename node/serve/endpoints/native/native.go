@@ -10,8 +10,8 @@ import (
 	"concordat/js-apps/api"
 	"concordat/ledger"
 	"concordat/ledger/answer"
-	"concordat/node/serve/history"
-	"concordat/node/serve/history/index"
+	"concordat/node/serve/historical"
+	"concordat/node/serve/historical/index"
 	"concordat/node/serve/http/frontend"
 	"concordat/node/serve/models"
 )
@@ -22,7 +22,7 @@ type Host struct {
 	Policies map[string]frontend.Policy
 	AllOf    func([]frontend.Policy) (frontend.Policy, error)
 	// Historical reads committed transactions.
-	Historical *history.Cache
+	Historical *historical.Cache
 	// Index finds the committed transactions that wrote a key, in the maps that it watches.
 	Index *index.Index
 	// Models runs the models that members voted in.

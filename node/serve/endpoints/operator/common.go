@@ -8,7 +8,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/receipt"
-	"concordat/node/serve/history"
+	"concordat/node/serve/historical"
 	"concordat/node/serve/http/frontend"
 )
 
@@ -105,10 +105,10 @@ func (h *handlers) getTx(c *frontend.Context) error {
 }
 
 // findQueriedTx finds the transaction that the query names, like history.Query.
-func (h *handlers) findQueriedTx(c *frontend.Context) (*history.Transaction, error) {
+func (h *handlers) findQueriedTx(c *frontend.Context) (*historical.Transaction, error) {
 	touchServiceRow(c)
 	text, _ := c.Query.Lookup("transaction_id")
-	return history.Query(c, h.Historical, text)
+	return historical.Query(c, h.Historical, text)
 }
 
 func (h *handlers) getReceipt(c *frontend.Context) error {
@@ -135,11 +135,11 @@ func (h *handlers) getReceipt(c *frontend.Context) error {
 
 // cosignedReceipt adds the co-signatures of the root, which arrive shortly after its commit. It is
 // beyond CCF.
-func (h *handlers) cosignedReceipt(c *frontend.Context, t *history.Transaction,
+func (h *handlers) cosignedReceipt(c *frontend.Context, t *historical.Transaction,
 	r *receipt.Receipt) (err error) {
 	r.Cosignatures, err = h.Historical.Cosignatures(t)
 	switch {
-	case errors.Is(err, history.ErrNotCosigned):
+	case errors.Is(err, historical.ErrNotCosigned):
 		return notFound("Nobody co-signed transaction " + t.ID.String() +
 			": the service had no co-signatures when it signed it, or has none yet.")
 	case err != nil:

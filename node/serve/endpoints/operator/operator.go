@@ -19,8 +19,8 @@ import (
 	"concordat/node/cluster/recovery/election"
 	"concordat/node/host/conditions"
 	"concordat/node/serve/auth/jwks"
-	"concordat/node/serve/history"
-	"concordat/node/serve/history/index"
+	"concordat/node/serve/historical"
+	"concordat/node/serve/historical/index"
 	"concordat/node/serve/http/frontend"
 	"concordat/node/serve/http/server"
 	"concordat/node/storage/capacity"
@@ -120,7 +120,7 @@ type Node interface {
 // Config has what the endpoints need.
 type Config struct {
 	Node       Node
-	Historical *history.Cache
+	Historical *historical.Cache
 	Index      *index.Index // nil for none
 	Version    string       // as in /node/version
 	JSVersion  string

@@ -16,7 +16,7 @@ import (
 	"concordat/ledger/answer"
 	"concordat/ledger/cose"
 	"concordat/ledger/proof"
-	"concordat/node/serve/history/index"
+	"concordat/node/serve/historical/index"
 	"concordat/node/serve/http/server"
 )
 

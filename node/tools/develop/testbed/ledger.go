@@ -15,8 +15,8 @@ import (
 	"concordat/ledger/merkle"
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
-	"concordat/node/serve/history"
-	"concordat/node/serve/history/index"
+	"concordat/node/serve/historical"
+	"concordat/node/serve/historical/index"
 	"concordat/node/serve/http/frontend"
 )
 
@@ -30,7 +30,7 @@ const coseIssuer, coseSubject = "service.example", "ledger.signature"
 // Service's goroutine submits, so there are no conflicts. History and index read from theirs.
 type memoryLedger struct {
 	store   *kv.Store
-	history *history.Cache
+	history *historical.Cache
 	index   *index.Index
 	now     func() time.Time
 	secret  *secret.Secret
@@ -62,8 +62,8 @@ func newMemoryLedger(now func() time.Time, id identity, t *trace) (l *memoryLedg
 		return nil, err
 	}
 	l.store = kv.NewMemory()
-	l.history = history.New(history.Config{
-		Reader:    history.Reader{Source: l, Secrets: secrets, ViewAt: l.ViewAt},
+	l.history = historical.New(historical.Config{
+		Reader:    historical.Reader{Source: l, Secrets: secrets, ViewAt: l.ViewAt},
 		Committed: l.Committed, Now: now,
 	})
 	l.index = index.New(index.Config{

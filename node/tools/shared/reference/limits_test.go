@@ -28,7 +28,7 @@ import (
 	"concordat/ledger/snapshot"
 	"concordat/node/host/config"
 	"concordat/node/serve/auth/jwks"
-	"concordat/node/serve/history/index"
+	"concordat/node/serve/historical/index"
 	"concordat/node/serve/http/server"
 	"concordat/node/tools/develop/sandbox"
 	"concordat/node/tools/proxy"
