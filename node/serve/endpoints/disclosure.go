@@ -1,14 +1,14 @@
 package endpoints
 
 import (
-	"concordat/node/serve/disclosure"
+	"concordat/node/serve/discloser"
 	"concordat/node/serve/http/frontend"
 )
 
 // disclosureEndpoints makes the endpoints at which readers fetch what members disclosed to them.
 func disclosureEndpoints(c *Config, anyCert frontend.Policy) []frontend.Endpoint {
 	isDiskFull := c.Frontend.DiskFull
-	return disclosure.Endpoints(disclosure.Config{
+	return discloser.Endpoints(discloser.Config{
 		Ledger: c.History, Timeline: c.Timeline, AnyCert: anyCert,
 		Program: c.Program, IsOpen: c.AppOpen,
 		IsDiskFull: func() bool { return isDiskFull != nil && isDiskFull("app") },

@@ -1,4 +1,4 @@
-package disclosure
+package discloser
 
 import (
 	"context"

@@ -1,6 +1,6 @@
 // scan.go fills one page from the ledger. It has no clock and no files of its own.
 
-package disclosure
+package discloser
 
 import (
 	"bytes"

@@ -1,8 +1,8 @@
-// Package disclosure serves the rows that members have disclosed to a reader, in provable pages
+// Package discloser serves the rows that members have disclosed to a reader, in provable pages
 // (docs/spec/disclosure.md). It keeps nothing between two requests.
 //
 // Goroutines: only those of the requests.
-package disclosure
+package discloser
 
 import (
 	"context"
