@@ -16,7 +16,7 @@ import (
 	"concordat/governance"
 	"concordat/governance/history"
 	"concordat/governance/history/replay"
-	"concordat/governance/recovery"
+	"concordat/governance/recoverytx"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
@@ -57,7 +57,7 @@ func (s *transcript) recoverCmd(d *datadriven.TestData) string {
 	id := strings.Repeat(hex.EncodeToString([]byte{byte(0xb0 + last.View)}), 32)
 	s.names[id] = name
 	box := encryptionKey(s.t)
-	c := recovery.Create{
+	c := recoverytx.Create{
 		ServiceCert: cert, NodeID: id, Node: tables.NodeInfo{
 			EncryptionPubKey: box, QuoteInfo: tables.QuoteInfo{Format: tables.QuoteVirtual},
 		},
@@ -112,7 +112,7 @@ func encryptionKey(t testing.TB) string {
 
 // unseal does the node's part when there are enough shares.
 func (s *transcript) unseal(tx *kv.Tx, shares [][]byte, threshold int) error {
-	links, err := recovery.Unseal(tx, shares, threshold, func(stored ledger.Seqno) ([]byte, error) {
+	links, err := recoverytx.Unseal(tx, shares, threshold, func(stored ledger.Seqno) ([]byte, error) {
 		if s.lost.diskFails {
 			return nil, errors.New("the disk does not answer")
 		}
@@ -123,7 +123,7 @@ func (s *transcript) unseal(tx *kv.Tx, shares [][]byte, threshold int) error {
 		return err
 	}
 	s.lost.past = links
-	return recovery.DistributeSecrets(tx, links, rand.Reader)
+	return recoverytx.DistributeSecrets(tx, links, rand.Reader)
 }
 
 // shareCmd opens a member's share from the ledger, and submits it.
@@ -167,7 +167,7 @@ func (s *transcript) shareCmd(d *datadriven.TestData) string {
 func (s *transcript) finishCmd(*datadriven.TestData) string {
 	if len(s.lost.past) == 0 {
 		return s.outcomeOf(s.commit(func(tx *kv.Tx) error {
-			return recovery.Finish(tx, s.engine.Node, secret.Link{})
+			return recoverytx.Finish(tx, s.engine.Node, secret.Link{})
 		}))
 	}
 	for _, l := range s.lost.past {
@@ -176,7 +176,7 @@ func (s *transcript) finishCmd(*datadriven.TestData) string {
 		}
 	}
 	err := s.commit(func(tx *kv.Tx) error {
-		return recovery.Finish(tx, s.engine.Node, s.lost.past[len(s.lost.past)-1])
+		return recoverytx.Finish(tx, s.engine.Node, s.lost.past[len(s.lost.past)-1])
 	})
 	if err != nil {
 		return s.outcomeOf(err)

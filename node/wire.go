@@ -7,7 +7,7 @@ import (
 	"concordat/governance"
 	"concordat/governance/certs"
 	"concordat/governance/features"
-	"concordat/governance/recovery"
+	"concordat/governance/recoverytx"
 	"concordat/ledger"
 	"concordat/ledger/answer"
 	"concordat/ledger/keys"
@@ -109,7 +109,7 @@ func (n *Node) serviceKeys() ([][]byte, error) {
 	reader := n.newHistoryReader()
 	tx := n.state.Begin()
 	defer tx.Release()
-	return recovery.ServiceKeys(tx, func(seqno ledger.Seqno) (ledger.WriteSet, error) {
+	return recoverytx.ServiceKeys(tx, func(seqno ledger.Seqno) (ledger.WriteSet, error) {
 		if seqno <= n.cluster.Lost().Last.Seqno {
 			return nil, nil
 		}

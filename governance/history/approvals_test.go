@@ -11,7 +11,7 @@ import (
 	"concordat/governance"
 	"concordat/governance/approval"
 	"concordat/governance/history"
-	"concordat/governance/recovery"
+	"concordat/governance/recoverytx"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
@@ -57,7 +57,7 @@ func (s *successor) recover() {
 	s.sign()
 	key := fixture.Must(keys.Generate(elliptic.P384(), rand.Reader))(s.t)
 	s.cert = string(fixture.Must(keys.ServiceCert(rand.Reader, key, "CN=Service", validity))(s.t))
-	c := recovery.Create{
+	c := recoverytx.Create{
 		ServiceCert: s.cert, NodeID: key.ID(), InheritsSeats: true, Root: root,
 		Last: ledger.TxID{View: s.view, Seqno: uint64(len(s.entries))},
 	}
@@ -101,7 +101,7 @@ func (s *successor) plant(name string, envelope []byte) {
 }
 
 func (s *successor) unseal(tx *kv.Tx) error {
-	return recovery.DistributeSecrets(tx, []secret.Link{{Start: 1, Secret: s.secret}}, rand.Reader)
+	return recoverytx.DistributeSecrets(tx, []secret.Link{{Start: 1, Secret: s.secret}}, rand.Reader)
 }
 
 func (s *successor) reopen() error {

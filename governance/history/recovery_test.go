@@ -9,7 +9,7 @@ import (
 
 	"concordat/governance"
 	"concordat/governance/history"
-	"concordat/governance/recovery"
+	"concordat/governance/recoverytx"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
@@ -39,7 +39,7 @@ func recoverService(w *world, tamper, lieAfter func(ws ledger.WriteSet) ledger.W
 	root := w.tree.Root()
 	w.sign()
 	key := fixture.Must(keys.Generate(elliptic.P384(), rand.Reader))(w.t)
-	c := recovery.Create{
+	c := recoverytx.Create{
 		ServiceCert: string(fixture.Must(keys.ServiceCert(rand.Reader, key,
 			"CN=Service", validity))(w.t)), NodeID: newNode,
 		Node: tables.NodeInfo{
@@ -57,7 +57,7 @@ func recoverService(w *world, tamper, lieAfter func(ws ledger.WriteSet) ledger.W
 	w.commit(c.Write)
 	w.tamper = lieAfter
 	w.commit(func(tx *kv.Tx) error {
-		return recovery.DistributeSecrets(tx, []secret.Link{{Start: 1, Secret: w.secret}},
+		return recoverytx.DistributeSecrets(tx, []secret.Link{{Start: 1, Secret: w.secret}},
 			rand.Reader)
 	})
 }
@@ -238,7 +238,7 @@ func TestRecoveryBehindNoSignature(t *testing.T) {
 func TestReopenedWithoutMembers(t *testing.T) {
 	hand := func(w *world) func(*kv.Tx) error {
 		return func(tx *kv.Tx) error {
-			return recovery.DistributeSecrets(tx, []secret.Link{{Start: 1, Secret: w.secret}},
+			return recoverytx.DistributeSecrets(tx, []secret.Link{{Start: 1, Secret: w.secret}},
 				rand.Reader)
 		}
 	}
@@ -269,7 +269,7 @@ func TestReopenedWithoutMembers(t *testing.T) {
 			w.tamper = c.tamper
 			w.commit(func(tx *kv.Tx) error {
 				if c.allow {
-					return recovery.Reopen(tx, hand(w))
+					return recoverytx.Reopen(tx, hand(w))
 				}
 				// by a node that does not check the permission
 				service, _, err := tables.Service.Get(tx)

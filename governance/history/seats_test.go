@@ -12,7 +12,7 @@ import (
 	"concordat/governance"
 	"concordat/governance/constitution"
 	"concordat/governance/history/replay"
-	"concordat/governance/recovery"
+	"concordat/governance/recoverytx"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
@@ -56,7 +56,7 @@ func (w *world) succeed(id string, inherits bool, also func(*kv.Tx) error) {
 	w.sign()
 	key := fixture.Must(keys.Generate(elliptic.P384(), rand.Reader))(w.t)
 	cert := fixture.Must(keys.ServiceCert(rand.Reader, key, "CN=Service", validity))(w.t)
-	c := recovery.Create{
+	c := recoverytx.Create{
 		ServiceCert: string(cert), NodeID: seatID(id), Node: w.rowAt("n:1", tables.NodeTrusted),
 		Trust: governance.Trust{VirtualHostData: seatID("2")}, InheritsSeats: inherits,
 		Last: ledger.TxID{View: w.view, Seqno: uint64(len(w.entries))}, Root: root,

@@ -9,7 +9,7 @@ import (
 	"concordat/governance/constitution"
 	"concordat/governance/history"
 	"concordat/governance/history/replay"
-	"concordat/governance/recovery"
+	"concordat/governance/recoverytx"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/kv"
@@ -65,7 +65,7 @@ func TestReopenedWithSealedSecrets(t *testing.T) {
 			w.open()
 			recoverService(w, nil, nil)
 			w.engine.Node.Unseal = func(tx *kv.Tx) error {
-				return recovery.DistributeSecrets(tx, []secret.Link{{Start: 1, Secret: w.secret}},
+				return recoverytx.DistributeSecrets(tx, []secret.Link{{Start: 1, Secret: w.secret}},
 					rand.Reader)
 			}
 			id := w.propose("alice", fmt.Sprintf(`{"actions":[{"name":"transition_service_to_open",

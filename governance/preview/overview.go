@@ -9,7 +9,7 @@ import (
 
 	"concordat/governance"
 	"concordat/governance/action"
-	"concordat/governance/recovery"
+	"concordat/governance/recoverytx"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
@@ -122,7 +122,7 @@ func summariseValue(value []byte) string {
 // the recovered service. It is "" if that is no transaction id.
 func LastRetainedTxID(created string) string {
 	id, err := ledger.ParseTxID(created)
-	step := recovery.FirstTxIDAfter(ledger.TxID{})
+	step := recoverytx.FirstTxIDAfter(ledger.TxID{})
 	if err != nil || id.View <= step.View || id.Seqno <= step.Seqno {
 		return ""
 	}

@@ -8,7 +8,7 @@ import (
 	"log/slog"
 	"slices"
 
-	governing "concordat/governance/recovery"
+	"concordat/governance/recoverytx"
 	"concordat/governance/tables"
 )
 
@@ -105,7 +105,7 @@ func (d *Disk) mayUnseal() bool {
 	tx := d.state.Begin()
 	defer tx.Release()
 	evidence, _, errEvidence := tables.Evidence.Get(tx)
-	newest, _, errNewest := governing.NewestSecretLink(tx)
+	newest, _, errNewest := recoverytx.NewestSecretLink(tx)
 	return errors.Join(errEvidence, errNewest) == nil &&
 		(evidence.Hash == d.snapshot.digest || d.snapshot.seqno >= newest.Start)
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"concordat/governance"
-	governing "concordat/governance/recovery"
+	"concordat/governance/recoverytx"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/keys"
@@ -56,7 +56,7 @@ func TestASecretIsHandedOver(t *testing.T) {
 	fixture.Check(t, tables.Nodes.Put(tx, "me", tables.NodeInfo{
 		Status: tables.NodeTrusted, EncryptionPubKey: string(pem),
 	}))
-	fixture.Check(t, governing.DistributeSecrets(tx, []secret.Link{{Start: 1, Secret: old}},
+	fixture.Check(t, recoverytx.DistributeSecrets(tx, []secret.Link{{Start: 1, Secret: old}},
 		rand.Reader))
 	state.Apply(ledger.TxID{View: 2, Seqno: last + 1}, tx.WriteSet())
 	wants("handed out, not committed", standing{under: true, publicOnly: true, closed: true})

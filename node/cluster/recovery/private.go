@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"concordat/consensus"
-	governing "concordat/governance/recovery"
+	"concordat/governance/recoverytx"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/kv"
@@ -133,7 +133,7 @@ func (r *Recovery) tryToOpen() error {
 		tx.Release()
 		return err
 	}
-	if err := governing.Finish(tx, r.Gov, r.lastOldSecret()); err != nil {
+	if err := recoverytx.Finish(tx, r.Gov, r.lastOldSecret()); err != nil {
 		tx.Release()
 		return openBlockedError{err}
 	}
@@ -166,7 +166,7 @@ func (r *Recovery) NewestSecret(ctx context.Context) (service string, l *secret.
 	if err != nil || info.Status != tables.ServiceOpen {
 		return "", nil, err
 	}
-	newest, _, err := governing.NewestSecretLink(tx)
+	newest, _, err := recoverytx.NewestSecretLink(tx)
 	if err != nil {
 		return "", nil, err
 	}

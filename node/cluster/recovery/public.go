@@ -11,7 +11,7 @@ import (
 
 	"concordat/consensus"
 	"concordat/governance"
-	governing "concordat/governance/recovery"
+	"concordat/governance/recoverytx"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
@@ -67,7 +67,7 @@ type Inputs struct {
 type PublicRecovery struct {
 	*Recovery
 	Inputs
-	create governing.Create
+	create recoverytx.Create
 	// oldNodeCount is how many trusted nodes the old service had at its end. oldRPCAddresses has
 	// their addresses for users.
 	oldNodeCount    int
@@ -83,7 +83,7 @@ func (r *Recovery) Begin(s Inputs) *PublicRecovery {
 	if s.InheritsSeats {
 		s.Trust = governance.Trust{}
 	}
-	return &PublicRecovery{Recovery: r, Inputs: s, create: governing.Create{
+	return &PublicRecovery{Recovery: r, Inputs: s, create: recoverytx.Create{
 		ServiceCert: s.ServiceCert, ServiceData: s.ServiceData, NodeID: r.NodeID, Node: s.Node,
 		EndorsedCert: s.EndorsedCert, Trust: s.Trust, InheritsSeats: s.InheritsSeats,
 	}}

@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 	"path/filepath"
 
-	governing "concordat/governance/recovery"
+	"concordat/governance/recoverytx"
 	"concordat/governance/tables"
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
@@ -58,7 +58,7 @@ func (r *Recovery) Notice() []byte {
 func (b *PublicRecovery) completeLineage(ctx context.Context) error {
 	tx := b.state.Begin()
 	row, _, err := tables.Service.Get(tx)
-	unattended := governing.CheckUnattendedAllowed(tx) == nil
+	unattended := recoverytx.CheckUnattendedAllowed(tx) == nil
 	tx.Release()
 	if err != nil {
 		return err

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"concordat/consensus"
-	governing "concordat/governance/recovery"
+	"concordat/governance/recoverytx"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/keys"
@@ -35,7 +35,7 @@ func (b *PublicRecovery) Reopen(ctx context.Context, last ledger.TxID) error {
 		return b.leaveToMembers(errors.New("it began with a snapshot, without a ledger"))
 	}
 	tx := b.Ledger().Begin()
-	err := governing.CheckUnattendedAllowed(tx)
+	err := recoverytx.CheckUnattendedAllowed(tx)
 	tx.Release()
 	if err != nil {
 		return b.leaveToMembers(err)
@@ -63,7 +63,7 @@ func (b *PublicRecovery) newElection(last ledger.TxID) (*election.Vote, error) {
 	a, dir := b.SelfHealing, b.Dir
 	v := b.newPoller()
 	self := &v.Self
-	self.Service, self.Created = keys.CertKeyID(b.Previous), governing.FirstTxIDAfter(last)
+	self.Service, self.Created = keys.CertKeyID(b.Previous), recoverytx.FirstTxIDAfter(last)
 	self.Key = lineage.KeyOf(b.ServiceCert)
 	self.Nodes, self.Members, self.Late = len(v.Others)+1, b.oldNodeCount,
 		election.IsLate(a.Addresses, self.Address, b.oldRPCAddresses)
@@ -133,7 +133,7 @@ func (b *PublicRecovery) openUnattended(ctx context.Context, vote *election.Vote
 
 func (b *PublicRecovery) tryOpenUnattended(ctx context.Context, vote *election.Vote) error {
 	tx := b.Ledger().Begin()
-	if err := governing.Reopen(tx, b.unsealLocally); err != nil {
+	if err := recoverytx.Reopen(tx, b.unsealLocally); err != nil {
 		tx.Release()
 		return b.leaveToMembers(err)
 	}
@@ -155,7 +155,7 @@ func isTransient(err error) bool {
 
 func (b *PublicRecovery) leaveToMembers(why error) error {
 	// not open yet
-	if !errors.Is(why, governing.ErrNotWaiting) && !errors.Is(why, election.ErrOver) {
+	if !errors.Is(why, recoverytx.ErrNotWaiting) && !errors.Is(why, election.ErrOver) {
 		b.Log.Warn("recovery: this node does not open the service alone: members do", "err", why)
 		if published := b.ballot.Load(); published != nil {
 			published := *published

@@ -3,7 +3,7 @@ package recovery
 import (
 	"net/http"
 
-	governing "concordat/governance/recovery"
+	"concordat/governance/recoverytx"
 	"concordat/js-apps/api"
 	"concordat/ledger"
 	"concordat/ledger/kv"
@@ -11,7 +11,7 @@ import (
 )
 
 // unproven.go limits governance while the state is not proven. All it can do then is ask the
-// members for their recovery shares, which prove the state (package governance/recovery).
+// members for their recovery shares, which prove the state (package governance/recoverytx).
 
 // Guard returns the ledger with the limits that apply to the frontends now.
 func (r *Recovery) Guard(l frontend.Ledger) frontend.Ledger {
@@ -30,7 +30,7 @@ type restrictedLedger struct {
 // Submit implements frontend.Ledger.
 func (l restrictedLedger) Submit(tx *kv.Tx, o frontend.SubmitOptions) (ledger.TxID, error) {
 	if l.recovery.Unproven() { // the shares in this transaction may have proven it
-		if err := governing.CheckUnprovenWrites(tx.WriteSet(), l.recovery.cert); err != nil {
+		if err := recoverytx.CheckUnprovenWrites(tx.WriteSet(), l.recovery.cert); err != nil {
 			tx.Release()
 			return ledger.TxID{}, frontend.Errorf(http.StatusForbidden,
 				frontend.CodeFrontendNotOpen, "%s", err.Error())
@@ -42,7 +42,7 @@ func (l restrictedLedger) Submit(tx *kv.Tx, o frontend.SubmitOptions) (ledger.Tx
 // restrictActions implements governance.Node.RestrictActions.
 func (r *Recovery) restrictActions(tx *kv.Tx, a api.NodeActions) api.NodeActions {
 	if r.Unproven() {
-		return governing.RestrictActions(tx, a)
+		return recoverytx.RestrictActions(tx, a)
 	}
 	return a
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"concordat/governance"
-	governing "concordat/governance/recovery"
+	"concordat/governance/recoverytx"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
@@ -20,7 +20,7 @@ import (
 // members' recovery shares, and hands them to the nodes in this transaction. When that is
 // committed, the nodes begin to read the private part of the ledger.
 func (r *Recovery) unsealWithShares(tx *kv.Tx, shares [][]byte, threshold int) error {
-	links, err := governing.Unseal(tx, shares, threshold, r.readSecretRow)
+	links, err := recoverytx.Unseal(tx, shares, threshold, r.readSecretRow)
 	if err != nil {
 		r.Log.Warn("recovery: the shares do not open the ledger secret", "err", err)
 		return err
@@ -35,20 +35,20 @@ func (r *Recovery) distributeSecrets(tx *kv.Tx, links []secret.Link) error {
 		if err := r.proveLoneSnapshot(links); err != nil {
 			return err
 		}
-		return governing.DistributeSecrets(tx, links, r.Gov.Rand)
+		return recoverytx.DistributeSecrets(tx, links, r.Gov.Rand)
 	}
 	last, err := r.Cluster.ReadEntry(r.last)
 	if err != nil {
 		return fmt.Errorf("%w: reading the last signature: %w", governance.ErrSecretsUnavailable,
 			err)
 	}
-	if err := governing.VerifyLastSignature(tx, links[len(links)-1].Secret, last); err != nil {
+	if err := recoverytx.VerifyLastSignature(tx, links[len(links)-1].Secret, last); err != nil {
 		return err
 	}
 	if err := r.verifyStartSnapshot(links); err != nil {
 		return err
 	}
-	return governing.DistributeSecrets(tx, links, r.Gov.Rand)
+	return recoverytx.DistributeSecrets(tx, links, r.Gov.Rand)
 }
 
 // verifyStartSnapshot checks that the snapshot that the state came from was made with the ledger
@@ -120,7 +120,7 @@ func (r *Recovery) openLocalSecrets(tx *kv.Tx) ([]secret.Link, error) {
 	if r.origin.Load() != originAccepted {
 		return nil, errOrigin
 	}
-	newest, _, err := governing.NewestSecretLink(tx)
+	newest, _, err := recoverytx.NewestSecretLink(tx)
 	if err != nil {
 		return nil, err
 	}
@@ -139,7 +139,7 @@ func (r *Recovery) openLocalSecrets(tx *kv.Tx) ([]secret.Link, error) {
 	if err := r.checkUnattendedSnapshot(tx, s, newest.Start); err != nil {
 		return nil, err
 	}
-	return governing.UnsealOlder(tx, s, r.readSecretRow)
+	return recoverytx.UnsealOlder(tx, s, r.readSecretRow)
 }
 
 // checkUnattendedSnapshot checks the snapshot that the state came from. Its receipt is not enough,
@@ -165,7 +165,7 @@ func (r *Recovery) checkUnattendedSnapshot(tx *kv.Tx, s *secret.Secret, start le
 func (r *Recovery) readSecretRow(stored ledger.Seqno) ([]byte, error) {
 	raw, err := r.Cluster.ReadEntry(stored)
 	if errors.Is(err, chunk.ErrNotFound) {
-		return nil, fmt.Errorf("%w: %w", governing.ErrEntryMissing, err)
+		return nil, fmt.Errorf("%w: %w", recoverytx.ErrEntryMissing, err)
 	}
 	if err != nil {
 		return nil, err
@@ -188,7 +188,7 @@ func (r *Recovery) onSecretsCommitted(_ ledger.TxID, w ledger.MapWrites) {
 		return
 	}
 	for _, write := range w.Writes {
-		links, err := governing.OpenNodeSecrets(write.Value, r.NodeID, r.Encryption)
+		links, err := recoverytx.OpenNodeSecrets(write.Value, r.NodeID, r.Encryption)
 		if err != nil {
 			r.Fatal(fmt.Errorf("recovery: the ledger secrets that were handed to this node: %w",
 				err))

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	governing "concordat/governance/recovery"
+	"concordat/governance/recoverytx"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
@@ -146,7 +146,7 @@ func (v *Vault) Open(service string, start ledger.Seqno) (*secret.Secret, error)
 func (v *Vault) HasNewest(tx *kv.Tx) bool {
 	service, _, errService := tables.Service.Get(tx)
 	cert, errCert := keys.ParseCertPEM([]byte(service.Cert))
-	newest, _, errNewest := governing.NewestSecretLink(tx)
+	newest, _, errNewest := recoverytx.NewestSecretLink(tx)
 	if errors.Join(errService, errCert, errNewest) != nil {
 		return false
 	}

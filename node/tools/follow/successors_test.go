@@ -16,7 +16,7 @@ import (
 	"concordat/governance/approval"
 	"concordat/governance/constitution"
 	"concordat/governance/history"
-	"concordat/governance/recovery"
+	"concordat/governance/recoverytx"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
@@ -176,7 +176,7 @@ func (s *ruledService) recoveredOn(hostData string) *ruledService {
 		TB: s.TB, Identity: notary.NewIdentity(s), members: s.members, first: s.first,
 		replayer: s.replayer, interfaces: s.interfaces,
 		store: kv.NewMemory(), entries: slices.Clone(s.entries), tree: s.tree, peaks: s.peaks,
-		leaves: slices.Clone(s.leaves), began: recovery.FirstTxIDAfter(s.last),
+		leaves: slices.Clone(s.leaves), began: recoverytx.FirstTxIDAfter(s.last),
 	}
 	s.Cleanup(func() { _ = next.store.Close() })
 	for _, raw := range s.entries {
@@ -186,7 +186,7 @@ func (s *ruledService) recoveredOn(hostData string) *ruledService {
 	next.last, next.speaker = ledger.TxID{
 		View: next.began.View, Seqno: s.last.Seqno,
 	}, next.Node.ID()
-	create := recovery.Create{
+	create := recoverytx.Create{
 		ServiceCert: string(next.ServiceCert), NodeID: next.Node.ID(), Node: next.nodeRow(hostData),
 		EndorsedCert: string(next.NodeCert), Last: s.last, Root: s.signedRoot, InheritsSeats: true,
 	}
@@ -204,7 +204,7 @@ func (s *ruledService) open(by ...int) *ruledService {
 		info, _, err := tables.Service.Get(tx)
 		tx.Map(tables.ApprovalsTable).Clear()
 		old := []secret.Link{{Start: 1, Secret: s.Secret}}
-		return errors.Join(err, recovery.DistributeSecrets(tx, old, rand.Reader),
+		return errors.Join(err, recoverytx.DistributeSecrets(tx, old, rand.Reader),
 			governance.AwaitRecovery(tx, info, tables.RecoveryTypeLocalUnsealing))
 	})
 	return s.commit(func(tx *kv.Tx) error {

@@ -37,8 +37,8 @@ var externalChecks = map[string]map[int]string{
 		92:  "tests/e2e/recovery.TestNodesJoinWhileItIsRecovered",
 		93:  "tests/e2e/recovery.TestTheChecklist",
 		94:  "tests/e2e/recovery.TestARecoveryThatIsGivenUp",
-		106: "governance/recovery.TestCreateAsRecorded",
-		107: "governance/recovery.TestFinishAsRecorded",
+		106: "governance/recoverytx.TestCreateAsRecorded",
+		107: "governance/recoverytx.TestFinishAsRecorded",
 	},
 	"http": {
 		45: "tests/e2e/snapshots.TestInterfacesWithoutFeatures",

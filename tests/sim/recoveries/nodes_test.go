@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"concordat/governance/recovery"
+	"concordat/governance/recoverytx"
 	"concordat/node/cluster/recovery/election"
 )
 
@@ -105,7 +105,7 @@ func (s *runningMachines) candidate(address string) election.Candidate {
 		c.Service, c.Nodes, c.Members = own.key, len(addresses), len(d.end.nodes)
 		c.Late = election.IsLate(addresses, address, d.end.nodes)
 	}
-	c.Created = recovery.FirstTxIDAfter(d.end.id)
+	c.Created = recoverytx.FirstTxIDAfter(d.end.id)
 	record, left := d.record, d.leftovers()
 	if record.Service != own.key {
 		record = election.Record{}

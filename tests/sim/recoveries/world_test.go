@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"concordat/governance/recovery"
+	"concordat/governance/recoverytx"
 	"concordat/ledger"
 	"concordat/node/cluster/recovery/lineage"
 )
@@ -128,7 +128,7 @@ func (w *world) randomPrefix(t *tx) *tx {
 // begin returns the first transaction of a new service after a ledger.
 func (w *world) begin(after *tx, k openingKind, node string) *tx {
 	t, old := w.next(after), after.service
-	t.id, t.nodes = recovery.FirstTxIDAfter(after.id), []string{node}
+	t.id, t.nodes = recoverytx.FirstTxIDAfter(after.id), []string{node}
 	t.service = &service{key: fmt.Sprint("S", t.serial), kind: k, began: t.id.Seqno, first: old.first}
 	t.service.lineage = old.lineage.With(lineage.Service{
 		Generation: uint64(len(old.lineage)), Key: t.service.key,

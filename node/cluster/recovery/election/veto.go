@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"concordat/governance/recovery"
+	"concordat/governance/recoverytx"
 	"concordat/ledger/base/retry"
 	"concordat/node/cluster/recovery/lineage"
 )
@@ -47,8 +47,8 @@ func (c *Candidate) Restore(r Record, left *lineage.Leftovers) {
 		c.Veto = Veto{Address: c.Address, Opened: true}
 	}
 	signed, ok := left.Signed[c.Service]
-	if ok && lineage.Later(recovery.FirstTxIDAfter(signed), c.Created) {
-		c.Reached = recovery.FirstTxIDAfter(signed)
+	if ok && lineage.Later(recoverytx.FirstTxIDAfter(signed), c.Created) {
+		c.Reached = recoverytx.FirstTxIDAfter(signed)
 	}
 }
 

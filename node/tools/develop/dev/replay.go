@@ -9,7 +9,7 @@ import (
 	"maps"
 	"slices"
 
-	governing "concordat/governance/recovery"
+	"concordat/governance/recoverytx"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
@@ -94,7 +94,7 @@ func recoverSecrets(d *chunk.Dir, state *kv.Store, pems [][]byte) (prefix.ChainS
 	if err != nil {
 		return known, err
 	}
-	links, err := governing.Unseal(tx, shares, int(config.RecoveryThreshold),
+	links, err := recoverytx.Unseal(tx, shares, int(config.RecoveryThreshold),
 		func(stored ledger.Seqno) ([]byte, error) {
 			e, err := d.Parse(stored)
 			if err != nil {

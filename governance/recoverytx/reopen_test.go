@@ -1,10 +1,10 @@
-package recovery_test
+package recoverytx_test
 
 import (
 	"errors"
 	"testing"
 
-	"concordat/governance/recovery"
+	"concordat/governance/recoverytx"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/kv"
@@ -21,11 +21,11 @@ func TestReopenIsForMembersToAllow(t *testing.T) {
 		want    error
 	}{
 		"allowed":                  {tables.ServiceRecovering, true, nil, nil},
-		"not allowed":              {tables.ServiceRecovering, false, nil, recovery.ErrNotAllowed},
+		"not allowed":              {tables.ServiceRecovering, false, nil, recoverytx.ErrNotAllowed},
 		"cannot be unsealed":       {tables.ServiceRecovering, true, foreign, foreign},
-		"members were faster":      {tables.ServiceWaiting, true, nil, recovery.ErrNotWaiting},
-		"the service is open":      {tables.ServiceOpen, true, nil, recovery.ErrNotWaiting},
-		"it was never open before": {tables.ServiceOpening, true, nil, recovery.ErrNotWaiting},
+		"members were faster":      {tables.ServiceWaiting, true, nil, recoverytx.ErrNotWaiting},
+		"the service is open":      {tables.ServiceOpen, true, nil, recoverytx.ErrNotWaiting},
+		"it was never open before": {tables.ServiceOpening, true, nil, recoverytx.ErrNotWaiting},
 	} {
 		t.Run(name, func(t *testing.T) {
 			store := kv.NewMemory()
@@ -42,7 +42,7 @@ func TestReopenIsForMembersToAllow(t *testing.T) {
 			tx := store.Begin()
 			defer tx.Release()
 			asked := false
-			err := recovery.Reopen(tx, func(*kv.Tx) error { asked = true; return c.unseal })
+			err := recoverytx.Reopen(tx, func(*kv.Tx) error { asked = true; return c.unseal })
 			if !errors.Is(err, c.want) || asked != (c.want == nil || c.want == foreign) {
 				t.Errorf("%v, unsealed %v; want %v", err, asked, c.want)
 			}

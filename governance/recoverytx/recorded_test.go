@@ -1,4 +1,4 @@
-package recovery_test
+package recoverytx_test
 
 import (
 	"bytes"
@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"concordat/governance"
-	"concordat/governance/recovery"
+	"concordat/governance/recoverytx"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
@@ -113,7 +113,7 @@ func TestCreateAsRecorded(t *testing.T) {
 
 func (r *recorded) checkCreate(tx *kv.Tx, e *ledger.Entry, info tables.ServiceInfo) {
 	r.Helper()
-	c := recovery.Create{
+	c := recoverytx.Create{
 		ServiceCert: info.Cert, ServiceData: info.ServiceData, Last: r.last, Root: r.root,
 		Trust: trustOf(r.T, e),
 	}
@@ -257,7 +257,7 @@ func (r *recorded) checkGenuine(tx *kv.Tx, last *ledger.Entry) {
 	if err != nil || !ok {
 		r.Fatal(err, ok)
 	}
-	if err := recovery.VerifyLastSignature(tx, key, last.Raw); err != nil {
+	if err := recoverytx.VerifyLastSignature(tx, key, last.Raw); err != nil {
 		r.Errorf("%v: %v", last.ID(), err)
 	}
 	thief := fixture.Must(secret.Generate(rand.Reader))(r)
@@ -268,11 +268,11 @@ func (r *recorded) checkGenuine(tx *kv.Tx, last *ledger.Entry) {
 		"forged": forged, "no signature": other,
 		"cut off": last.Raw[:len(last.Raw)-1], "nothing": nil,
 	} {
-		fixture.Fails(r, recovery.VerifyLastSignature(tx, key, raw), recovery.ErrForged, last.ID(),
+		fixture.Fails(r, recoverytx.VerifyLastSignature(tx, key, raw), recoverytx.ErrForged, last.ID(),
 			what)
 	}
 	tx.Map(tables.PreviousRootTable).Put(tables.Z8, marshal(r.T, ledger.Digest{1}.Hex()))
-	fixture.Fails(r, recovery.VerifyLastSignature(tx, key, last.Raw), recovery.ErrForged, last.ID(),
+	fixture.Fails(r, recoverytx.VerifyLastSignature(tx, key, last.Raw), recoverytx.ErrForged, last.ID(),
 		"of another ledger")
 }
 
@@ -292,7 +292,7 @@ func (r *recorded) unseal(tx *kv.Tx, shares recovered.Reshare) []secret.Link {
 		if len(submitted) == 0 {
 			continue
 		}
-		links = fixture.Must(recovery.Unseal(tx, submitted, shares.Threshold, r.entryRow))(r)
+		links = fixture.Must(recoverytx.Unseal(tx, submitted, shares.Threshold, r.entryRow))(r)
 	}
 	return links
 }
@@ -340,7 +340,7 @@ func (r *recorded) checkUnseal(tx *kv.Tx, theirs []tables.NodeSecret) {
 func (r *recorded) checkHand(tx *kv.Tx, links []secret.Link) {
 	r.Helper()
 	trusted := r.nodes(tx, tables.NodeTrusted)
-	fixture.Check(r, recovery.DistributeSecrets(tx, links, rand.Reader))
+	fixture.Check(r, recoverytx.DistributeSecrets(tx, links, rand.Reader))
 	got, _, err := tables.EncryptedSecrets.Get(tx)
 	if err != nil || !maps.EqualFunc(got, trusted, func(part []tables.NodeSecret, _ bool) bool {
 		return len(part) == len(links)
@@ -371,7 +371,7 @@ func (r *recorded) checkFinish(tx *kv.Tx, e *ledger.Entry) {
 	n, old := r.node(e)
 	replaced, _, err := tables.Endorsement.Get(tx)
 	fixture.Check(r, err)
-	fixture.Check(r, recovery.Finish(tx, n, old))
+	fixture.Check(r, recoverytx.Finish(tx, n, old))
 	ours := &ledger.Entry{Public: ledger.Public{Writes: tx.WriteSet()}}
 	for _, table := range []string{tables.ServiceInfoTable, tables.SubmittedSharesTable} {
 		got, _ := ours.Public.Writes.Map(table)

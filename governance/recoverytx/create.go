@@ -1,4 +1,4 @@
-// Package recovery writes the entries that bring a service back after a disaster:
+// Package recoverytx writes the entries that bring a service back after a disaster:
 //
 //	Create             after the last signature: Recovering, nodes of before retired
 //	(vote)             members accept both identities: WaitingForRecoveryShares
@@ -12,7 +12,7 @@
 // against services that were recovered. Comments mark the intended differences.
 //
 // Errors never contain a member's share or a secret.
-package recovery
+package recoverytx
 
 import (
 	"bytes"

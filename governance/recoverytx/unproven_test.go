@@ -1,10 +1,10 @@
-package recovery_test
+package recoverytx_test
 
 import (
 	"errors"
 	"testing"
 
-	"concordat/governance/recovery"
+	"concordat/governance/recoverytx"
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
 	"concordat/ledger"
@@ -48,9 +48,9 @@ func TestUnprovenStateOnlyRequestsShares(t *testing.T) {
 		"has another threshold": {func(tx *kv.Tx) error { return tables.Config.Put(tx, tables.ServiceConfig{RecoveryThreshold: 1}) }, false},
 		"writes private data":   {func(tx *kv.Tx) error { tx.Map("records").Put([]byte("k"), []byte("v")); return nil }, false},
 	} {
-		if err := recovery.CheckUnprovenWrites(write(t, c.write), ownCert); (err == nil) !=
+		if err := recoverytx.CheckUnprovenWrites(write(t, c.write), ownCert); (err == nil) !=
 			c.good ||
-			err != nil && !errors.Is(err, recovery.ErrUnproven) {
+			err != nil && !errors.Is(err, recoverytx.ErrUnproven) {
 			t.Errorf("a state that %s: %v", name, err)
 		}
 	}
@@ -69,7 +69,7 @@ func (r *countingActions) TransitionServiceToOpen(_, _ []byte) error { r.opened+
 func TestAnUnprovenConstitutionReachesNothing(t *testing.T) {
 	write(t, func(tx *kv.Tx) error {
 		node := &countingActions{}
-		a := recovery.RestrictActions(tx, node)
+		a := recoverytx.RestrictActions(tx, node)
 		_, endorsed := a.EndorsedCertificate("", "", 1)
 		_, renewed := a.NetworkCertificate("", 1)
 		_, secret := a.LatestLedgerSecretSeqno()
@@ -78,7 +78,7 @@ func TestAnUnprovenConstitutionReachesNothing(t *testing.T) {
 			a.TriggerLedgerChunk(), a.TriggerSnapshot(),
 			a.SetJWTPublicSigningKeys("", nil, nil), a.RemoveJWTPublicSigningKeys(""),
 		} {
-			fixture.Fails(t, err, recovery.ErrUnproven, i)
+			fixture.Fails(t, err, recoverytx.ErrUnproven, i)
 		}
 		for status, opened := range map[tables.ServiceStatus]int{
 			tables.ServiceOpening: 0, tables.ServiceOpen: 0, tables.ServiceRecovering: 1,
