@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"concordat/consensus/core"
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/kv"
@@ -181,7 +181,7 @@ type Config struct {
 	Congested func() bool
 	// Ages returns the ages of unfinished work outside the replica; nil for none. It is called at
 	// each tick, and must wait for nothing.
-	Ages func() health.Ages
+	Ages func() wellness.Ages
 	// Tick is Raft's tick; ElectionTick and HeartbeatTick are numbers of ticks.
 	Tick                        time.Duration
 	ElectionTick, HeartbeatTick int

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"concordat/consensus/core"
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 )
 
 // Health is what a node knows of its own health, of that of the other voters, and of commits.
@@ -33,13 +33,13 @@ func (r *Replica) SetLimits(limits []uint64) {
 }
 
 // NoticeFor returns what this node tells a peer of its health.
-func (r *Replica) NoticeFor(peer uint64) (n health.Notice) {
+func (r *Replica) NoticeFor(peer uint64) (n wellness.Notice) {
 	r.withCore(func(c *core.Core) { n = c.NoticeFor(peer) })
 	return n
 }
 
 // ObserveNotice reports what a peer has told.
-func (r *Replica) ObserveNotice(peer uint64, n health.Notice) {
+func (r *Replica) ObserveNotice(peer uint64, n wellness.Notice) {
 	r.withCore(func(c *core.Core) { c.ObserveNotice(peer, n) })
 }
 
@@ -69,12 +69,12 @@ func (s *Stopwatch) Age() time.Duration {
 
 // tick advances the core's clock, and gives it the ages of the work that it does not see.
 func (r *Replica) tick() {
-	var ages health.Ages
+	var ages wellness.Ages
 	if r.cfg.Ages != nil {
 		ages = r.cfg.Ages()
 	}
-	ages[health.Disk] = max(ages[health.Disk], r.reading.Age())
-	ages[health.Applying] = max(ages[health.Applying], r.notifying.Age(), r.congestion.Age())
+	ages[wellness.Disk] = max(ages[wellness.Disk], r.reading.Age())
+	ages[wellness.Applying] = max(ages[wellness.Applying], r.notifying.Age(), r.congestion.Age())
 	r.withCore(func(c *core.Core) {
 		c.ObserveAges(ages)
 		c.Tick(r.now())
@@ -93,7 +93,7 @@ func (r *Replica) publishHealth(c *core.Core) {
 // runLog logs each change of the role and of the health, so that no other goroutine of the replica
 // waits for the log. Changes that follow each other within one line are logged as one.
 func (r *Replica) runLog(role core.Role) {
-	var stalled health.Part
+	var stalled wellness.Part
 	for {
 		select {
 		case <-r.quit:

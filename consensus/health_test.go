@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"concordat/consensus"
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 	"concordat/ledger/chunk"
 	"concordat/tests/fixture"
 )
@@ -111,11 +111,11 @@ func TestAPrimaryGivesWayWhileItsDiskAndItsLogHang(t *testing.T) {
 		if p := c.primary(); p == nil || p == sick {
 			t.Fatal("no other node leads")
 		}
-		fixture.Equal(t, sick.Health().Own.Stall.Part, health.Disk)
+		fixture.Equal(t, sick.Health().Own.Stall.Part, wellness.Disk)
 		fixture.Equal(t, c.primary().TxStatus(written), "Committed")
 		machines[0].heal()
 		time.Sleep(time.Second)
-		fixture.Equal(t, sick.Health().Own.Stall, health.Stall{})
+		fixture.Equal(t, sick.Health().Own.Stall, wellness.Stall{})
 		c.expectAgreement()
 	})
 }
@@ -134,7 +134,7 @@ func TestCommitsGoOnWhileAReadForALaggingNodeHangs(t *testing.T) {
 			time.Sleep(time.Second)
 			fixture.Equal(t, c.write(1).View, view, "the view of a write")
 		}
-		fixture.Equal(t, c.nodes[0].Health().Own.Stall.Part, health.Disk)
+		fixture.Equal(t, c.nodes[0].Health().Own.Stall.Part, wellness.Disk)
 		machines[0].heal()
 		c.expectAgreement()
 		if machines[0].reads.Load() == reads {

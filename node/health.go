@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 	"concordat/ledger/base/retry"
 	"concordat/ledger/chunk"
 	"concordat/node/host/outputs"
@@ -38,9 +38,9 @@ func (n operatorView) Health() operator.Health {
 
 // ProbeDisk implements operator.Node. The file loses its name before the write, so that no listing
 // of the folder has it for long.
-func (n operatorView) ProbeDisk(part health.Part) error {
+func (n operatorView) ProbeDisk(part wellness.Part) error {
 	dir := n.opts.resolvePath(n.opts.Config.Ledger.Directory)
-	if part == health.Flush {
+	if part == wellness.Flush {
 		if dir = n.opts.stateDir(""); dir == "" {
 			return nil // the state is in memory
 		}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"concordat/consensus"
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 	"concordat/js-apps/runtime"
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
@@ -135,16 +135,16 @@ func (n *Node) startReplicaProbes() {
 }
 
 // workAges implements consensus.Config.Ages.
-func (n *Node) workAges() (ages health.Ages) {
+func (n *Node) workAges() (ages wellness.Ages) {
 	w := &n.work
-	ages[health.Disk], ages[health.Flush] = w.ledgerProbe.Age(), w.stateProbe.Age()
+	ages[wellness.Disk], ages[wellness.Flush] = w.ledgerProbe.Age(), w.stateProbe.Age()
 	disks := n.disks.Status()
-	ages[health.Flush] = max(ages[health.Flush], w.heldFlush.age(time.Now(),
+	ages[wellness.Flush] = max(ages[wellness.Flush], w.heldFlush.age(time.Now(),
 		n.budget.IsUnflushedNearlyFull(), n.state.Backlog().Flushed, w.snapshotsProbe.Age(), disks))
 	if disks.State < capacity.Reserve { // otherwise operations wait for space
-		ages[health.Flush] = max(ages[health.Flush], n.state.OldestDiskOperation())
+		ages[wellness.Flush] = max(ages[wellness.Flush], n.state.OldestDiskOperation())
 	}
-	ages[health.Applying] = w.interpreterProbe.Age()
-	ages[health.Log] = outputs.LogBelow(n.opts.Log).StallAge()
+	ages[wellness.Applying] = w.interpreterProbe.Age()
+	ages[wellness.Log] = outputs.LogBelow(n.opts.Log).StallAge()
 	return ages
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"concordat/consensus"
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 	"concordat/ledger"
 	"concordat/node/storage/capacity"
 	"concordat/tests/fixture"
@@ -57,11 +57,11 @@ func TestAFlushThatWaitsForSpace(t *testing.T) {
 }
 
 func TestAStalledNodeShedsItsUsersUnlessAllDisksAreFull(t *testing.T) {
-	var well health.Report
-	stalled := health.Report{Stall: health.Stall{Part: health.Disk, Age: time.Minute}}
+	var well wellness.Report
+	stalled := wellness.Report{Stall: wellness.Stall{Part: wellness.Disk, Age: time.Minute}}
 	for _, tt := range []struct {
 		about     string
-		own, peer health.Report
+		own, peer wellness.Report
 		space     capacity.Level
 		want      bool
 	}{
@@ -70,7 +70,7 @@ func TestAStalledNodeShedsItsUsersUnlessAllDisksAreFull(t *testing.T) {
 		{"all disks are frozen", stalled, stalled, capacity.Ample, true},
 		{"all disks are full", stalled, stalled, capacity.Reserve, false},
 	} {
-		h := consensus.Health{Own: tt.own, Peers: map[uint64]health.Report{2: stalled, 3: tt.peer}}
+		h := consensus.Health{Own: tt.own, Peers: map[uint64]wellness.Report{2: stalled, 3: tt.peer}}
 		fixture.Equal(t, shedsUsers(h, tt.space), tt.want, tt.about)
 	}
 }

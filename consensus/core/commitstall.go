@@ -7,7 +7,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 )
 
 // This file finds out whether a leader has a working quorum. Each node measures by its own clock
@@ -45,7 +45,7 @@ func (c *Core) tickCommitStall(step time.Duration) {
 }
 
 // leaderWork returns what the leader says of its work. This node may be the leader.
-func (c *Core) leaderWork() health.Work {
+func (c *Core) leaderWork() wellness.Work {
 	if p := c.health.peers[c.pace.leader]; p != nil {
 		return p.work
 	}
@@ -53,15 +53,15 @@ func (c *Core) leaderWork() health.Work {
 }
 
 // ownWork is zero unless this node leads.
-func (c *Core) ownWork() health.Work {
+func (c *Core) ownWork() wellness.Work {
 	if c.leadTerm == 0 {
-		return health.Work{}
+		return wellness.Work{}
 	}
 	h := &c.health
 	canStore := func(id uint64) bool {
-		return c.isAlive(id) && !c.isLongSilent(id) && c.reportOn(id).Stall.Part != health.Disk
+		return c.isAlive(id) && !c.isLongSilent(id) && c.reportOn(id).Stall.Part != wellness.Disk
 	}
-	return health.Work{
+	return wellness.Work{
 		WaitingBytes: c.waitingBytes(),
 		Progress:     min(c.quorumIndex(c.group.Voters), c.quorumIndex(c.group.Outgoing)),
 		LacksQuorum: !c.isQuorum(canStore) &&

@@ -21,7 +21,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 	"concordat/ledger"
 	"concordat/ledger/merkle"
 )
@@ -238,7 +238,7 @@ func (c *Core) handleReady(rd raft.Ready) {
 	if rd.SoftState != nil {
 		c.effects.RoleChanged = true
 		if c.leader != rd.SoftState.Lead {
-			c.leader, c.health.finding = rd.SoftState.Lead, health.Stall{}
+			c.leader, c.health.finding = rd.SoftState.Lead, wellness.Stall{}
 			c.failUnconfirmedReads()
 		}
 	}
@@ -396,7 +396,7 @@ func (c *Core) becomeLeader() {
 	clear(c.lastOffered)
 	c.pace, c.health.commitStall = leaderPace{term: c.leadTerm}, commitStall{}
 	// The wait for an election says nothing about this leader.
-	c.health.commits, c.health.commitWait, c.health.lastCommitWait = health.Backlog{}, 0, 0
+	c.health.commits, c.health.commitWait, c.health.lastCommitWait = wellness.Backlog{}, 0, 0
 	c.openSegment()
 	c.pipeline[0].start = c.tip
 	c.beginFold(c.pipeline[0])

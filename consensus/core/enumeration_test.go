@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 	"concordat/tests/fixture"
 )
 
@@ -39,7 +39,7 @@ const (
 type situation struct {
 	traits []trait // of node 1, 2, …
 	cuts   [][2]uint64
-	part   health.Part // which stalls
+	part   wellness.Part // which stalls
 	// haveMet is false if the nodes have exchanged no notice before the links are cut.
 	haveMet bool
 }
@@ -151,10 +151,10 @@ func beginTrial(t *testing.T, s situation) *trial {
 		m.core.SetStandby(traits&onStandby != 0)
 		m.core.SetOpposed(opposed)
 		if traits&withStalledPart != 0 {
-			var ages health.Ages
+			var ages wellness.Ages
 			ages[s.part] = time.Hour
 			m.core.ObserveAges(ages)
-			m.held["disk"], m.held["sign"] = s.part == health.Disk, s.part == health.Signing
+			m.held["disk"], m.held["sign"] = s.part == wellness.Disk, s.part == wellness.Signing
 		}
 		for other := range r.nodes {
 			if traits == crashed || s.isCut(id, other) {
@@ -272,7 +272,7 @@ func trySituations(t *testing.T, situations []situation) {
 	fixture.Equal(t, tried > 0, true)
 }
 
-var stallingParts = []health.Part{health.Disk, health.Flush, health.Signing}
+var stallingParts = []wellness.Part{wellness.Disk, wellness.Flush, wellness.Signing}
 
 // situationsOfThree has every combination of traits and cuts, but for those that only swap the two
 // followers. The stalled part, and whether the nodes have met, follow from the variant.
@@ -318,7 +318,7 @@ func TestAFailedTransferIsFollowedByOneToABetterNode(t *testing.T) {
 		traits: []trait{
 			onStandby | opposedByOthers, opposedByOthers | withStalledPart, 0, opposedByOthers, 0,
 		},
-		cuts: [][2]uint64{{1, 5}, {2, 5}, {4, 5}}, part: health.Disk, haveMet: true,
+		cuts: [][2]uint64{{1, 5}, {2, 5}, {4, 5}}, part: wellness.Disk, haveMet: true,
 	})
 	for r.ticks < 2*ticksPerTimeout {
 		r.commits()

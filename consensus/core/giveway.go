@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 )
 
 // This file applies the order of health.Rank: when a node stands for election, when a leader hands
@@ -34,7 +34,7 @@ type leadState struct {
 	firstChoice  uint64
 	// givingWayFor is the stalled part of a leader that gives way, Replication for an isolated one,
 	// and 0 while it does not. The leader steps down at stepDownAt, by the health clock.
-	givingWayFor health.Part
+	givingWayFor wellness.Part
 	stepDownAt   time.Duration
 	sharing      linkSharing // of share.go
 }
@@ -45,7 +45,7 @@ func (c *Core) SetStandby(standby bool) { c.health.own.Standby, c.lead.nextHandO
 // rankedPair has another voter's rank, and this node's, as this node sees them.
 type rankedPair struct {
 	other       uint64
-	theirs, own health.Rank
+	theirs, own wellness.Rank
 }
 
 func (c *Core) pairWith(id uint64) rankedPair {
@@ -86,7 +86,7 @@ func (c *Core) tickLead() {
 		l.received = rankedPair{}
 	}
 	successor := c.bestVoter(c.isDueToReplace)
-	cannotLead := c.health.own.Rank() == health.LastRank
+	cannotLead := c.health.own.Rank() == wellness.LastRank
 	if successor != 0 && cannotLead && c.wouldGivingWayHelp() {
 		c.giveWay(successor)
 		return
@@ -114,10 +114,10 @@ func (c *Core) tryHandOver(successor uint64) {
 // isDueToReplace reports whether this leader hands over to a voter by itself. The others would
 // withdraw from one that has more against it than a third voter. And a node of an earlier release
 // that has just handed over may rank the two of them the other way round.
-func (c *Core) isDueToReplace(id uint64, r health.Report) bool {
+func (c *Core) isDueToReplace(id uint64, r wellness.Report) bool {
 	h := &c.health
 	return r.ShouldReplace(h.own) && id != c.lead.received.other &&
-		(r.Objection <= h.leastObjection || h.own.Rank() == health.LastRank)
+		(r.Objection <= h.leastObjection || h.own.Rank() == wellness.LastRank)
 }
 
 // wouldGivingWayHelp reports whether the service would be better off without this leader, which is
@@ -130,13 +130,13 @@ func (c *Core) wouldGivingWayHelp() bool {
 	part := h.own.Stall.Part
 	// Disks that are equally slow stall one after the other. So the others must have shown that
 	// theirs are faster.
-	if part == health.Disk && c.log.stableTo < c.log.lastIndex() &&
+	if part == wellness.Disk && c.log.stableTo < c.log.lastIndex() &&
 		h.unstableAge < c.cfg.StallTimeout/2 {
 		return false
 	}
 	// This node votes and acknowledges as a backup, unless that needs its stalled disk.
 	return c.isQuorum(func(id uint64) bool {
-		return c.isWorking(id) || id == c.cfg.ID && part != health.Disk
+		return c.isWorking(id) || id == c.cfg.ID && part != wellness.Disk
 	})
 }
 
@@ -145,15 +145,15 @@ func (c *Core) wouldGivingWayHelp() bool {
 // about to leave, any working node will do.
 func (c *Core) bestSuccessor() uint64 {
 	isLeaving, own := c.lead.willStop || c.isRetiring(), c.health.own.Rank()
-	return c.bestVoter(func(_ uint64, r health.Report) bool {
+	return c.bestVoter(func(_ uint64, r wellness.Report) bool {
 		return isLeaving && !r.Stall.Disables() || r.Rank() < own ||
-			r.Rank() == own && own != health.LastRank && !r.Standby
+			r.Rank() == own && own != wellness.LastRank && !r.Standby
 	})
 }
 
 // bestVoter returns the first of the live voters that qualify: by rank, then one that is not on
 // probation, then the longest log. It returns 0 if none qualifies.
-func (c *Core) bestVoter(qualifies func(uint64, health.Report) bool) (best uint64) {
+func (c *Core) bestVoter(qualifies func(uint64, wellness.Report) bool) (best uint64) {
 	var bestKey []uint64
 	c.eachPeer(func(p PeerStatus, match uint64) {
 		r := c.reportOn(p.ID)
@@ -178,12 +178,12 @@ func (c *Core) bestVoter(qualifies func(uint64, health.Report) bool) (best uint6
 func (c *Core) giveWay(successor uint64) {
 	l, now := &c.lead, c.health.clock.Now
 	if l.givingWayFor == 0 {
-		l.givingWayFor, l.stepDownAt = health.Replication, now
+		l.givingWayFor, l.stepDownAt = wellness.Replication, now
 		if stall := c.health.own.Stall; stall.Disables() {
 			l.givingWayFor = stall.Part
 		}
 		switch l.givingWayFor {
-		case health.Processor, health.Signing, health.Link:
+		case wellness.Processor, wellness.Signing, wellness.Link:
 		default:
 			l.stepDownAt += c.cfg.StallTimeout / 2
 			c.Transfer(successor)
@@ -202,9 +202,9 @@ func (c *Core) giveWay(successor uint64) {
 // vote. A stalled node refuses its vote to a shorter log, and does not stand itself.
 func (c *Core) canWinElection(successor uint64) bool {
 	canVote := func(id uint64) bool {
-		return id != c.cfg.ID && c.isAlive(id) && c.reportOn(id).Stall.Part != health.Disk
+		return id != c.cfg.ID && c.isAlive(id) && c.reportOn(id).Stall.Part != wellness.Disk
 	}
-	if c.health.own.Stall.Part != health.Disk {
+	if c.health.own.Stall.Part != wellness.Disk {
 		return c.hasWholeLog(successor) || c.isQuorum(canVote)
 	}
 	// A vote waits for the disk, so this node has none. Disks of one size fill up one after the
@@ -273,10 +273,10 @@ func (c *Core) hasLongerLog(request *Message) bool {
 func (c *Core) endLead() {
 	part := c.lead.givingWayFor
 	if part == 0 && c.health.clock.TickAge() > c.cfg.StallTimeout/2 {
-		part = health.Processor
+		part = wellness.Processor
 	}
 	if part == 0 && c.health.commitStall.isOverdue {
-		part = health.Replication
+		part = wellness.Replication
 	}
 	if part != 0 {
 		c.health.probation.GaveWay(c.health.clock.Now, part, c.cfg.StallTimeout)

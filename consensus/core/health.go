@@ -3,7 +3,7 @@ package core
 import (
 	"time"
 
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 )
 
 // This file measures the age of unfinished work at each tick, and judges this node and its peers by
@@ -18,26 +18,26 @@ const (
 
 // healthState is what the core knows of the health of all nodes.
 type healthState struct {
-	clock     health.Clock
-	probation health.Probation
+	clock     wellness.Clock
+	probation wellness.Probation
 	// observed are the ages that the shell gave last, and external the same by the health clock.
-	observed, external health.Ages
-	own                health.Report
-	finding            health.Stall // of the leader, about this node
+	observed, external wellness.Ages
+	own                wellness.Report
+	finding            wellness.Stall // of the leader, about this node
 	peers              map[uint64]*peerHealth
-	objections         health.LeaderObjections
+	objections         wellness.LeaderObjections
 	commitStall        commitStall
 	// leastObjection is that of the best voter that would do as a successor.
-	leastObjection health.Objection
+	leastObjection wellness.Objection
 
 	// The numbers of the last Append and SignJob that were requested, and that are done.
 	appendsRequested, appendsDone uint64
 	signsRequested, signsDone     uint64
 	largeAppendDueAt              time.Duration
 
-	appends, signs, verifications, commits health.Backlog
+	appends, signs, verifications, commits wellness.Backlog
 	// unstable are the committed entries that the own disk lacks, and unstableAge their age.
-	unstable    health.Backlog
+	unstable    wellness.Backlog
 	unstableAge time.Duration
 
 	commitWait, lastCommitWait, lastCommitAt time.Duration
@@ -46,24 +46,24 @@ type healthState struct {
 
 // peerHealth is what this node knows of another voter.
 type peerHealth struct {
-	report health.Report // the peer's own word; it stands while the peer is silent
+	report wellness.Report // the peer's own word; it stands while the peer is silent
 	// For how long the peer has got none of this node's bytes, and this node none of the peer's.
 	outboundAge, inboundAge time.Duration
 	// The peer's notices, and its responses to pings. One of release 0.4.0 has neither.
-	notices, pongs health.Silence
+	notices, pongs wellness.Silence
 	pongLinkAge    time.Duration // as the last response showed it
 	match          uint64        // the last index that the peer had acknowledged at the last tick
 	// These are from the peer's last notice.
 	maxHeartbeatInterval time.Duration
-	work                 health.Work
-	objections           health.LeaderObjections
+	work                 wellness.Work
+	objections           wellness.LeaderObjections
 	// What a quorum has against the peer, and for how long the others could have done without it.
-	verdict          health.Verdict
-	objection        health.Objection
+	verdict          wellness.Verdict
+	objection        wellness.Objection
 	deprioritisedFor time.Duration
 	// Fields of a leader: the committed entries that the peer lacks, and what follows from them.
-	lag     health.Backlog
-	finding health.Stall
+	lag     wellness.Backlog
+	finding wellness.Stall
 }
 
 // isTalking reports whether the peer's notices come, which they do each second.
@@ -76,9 +76,9 @@ func (p *peerHealth) linkAge() time.Duration { return max(p.outboundAge, p.inbou
 // Health is what a node knows of its own health, of that of the other voters, and of commits.
 type Health struct {
 	// Own includes what the leader finds wrong with this node.
-	Own health.Report
+	Own wellness.Report
 	// Peers are the other voters. A leader adds its findings to their own reports.
-	Peers map[uint64]health.Report
+	Peers map[uint64]wellness.Report
 	// CommitWait is the age of the oldest transaction that is not committed.
 	CommitWait time.Duration
 	// LastCommitWait is how long the transactions of the newest commit had waited, and
@@ -91,7 +91,7 @@ type Health struct {
 }
 
 // ObserveAges gives the ages of work that the core does not see. They count from the next tick on.
-func (c *Core) ObserveAges(ages health.Ages) { c.health.observed = ages }
+func (c *Core) ObserveAges(ages wellness.Ages) { c.health.observed = ages }
 
 // ObserveLink records for how long a peer that answers has got none of the bytes sent to it.
 func (c *Core) ObserveLink(peer uint64, age time.Duration) {
@@ -102,7 +102,7 @@ func (c *Core) ObserveLink(peer uint64, age time.Duration) {
 }
 
 // ObserveNotice records what a peer says of itself and of this node.
-func (c *Core) ObserveNotice(peer uint64, n health.Notice) {
+func (c *Core) ObserveNotice(peer uint64, n wellness.Notice) {
 	if p := c.health.peers[peer]; p != nil {
 		p.report, p.work, p.objections = n.Own, n.Work, n.Objections
 		p.inboundAge, p.maxHeartbeatInterval = n.LinkAge, n.MaxHeartbeatInterval
@@ -115,9 +115,9 @@ func (c *Core) ObserveNotice(peer uint64, n health.Notice) {
 
 // NoticeFor returns what this node tells a peer. It leaves out the leader's finding about this
 // node, which would otherwise keep itself alive.
-func (c *Core) NoticeFor(peer uint64) health.Notice {
-	interval := time.Duration(c.cfg.HeartbeatTick) * health.MaxTickInterval(c.cfg.StallTimeout)
-	n := health.Notice{
+func (c *Core) NoticeFor(peer uint64) wellness.Notice {
+	interval := time.Duration(c.cfg.HeartbeatTick) * wellness.MaxTickInterval(c.cfg.StallTimeout)
+	n := wellness.Notice{
 		Own: c.health.own, MaxHeartbeatInterval: interval, Work: c.ownWork(),
 		Objections: c.health.objections,
 	}
@@ -131,7 +131,7 @@ func (c *Core) NoticeFor(peer uint64) health.Notice {
 func (c *Core) Health() Health {
 	h := &c.health
 	out := Health{
-		Own: h.own, Peers: make(map[uint64]health.Report, len(h.peers)),
+		Own: h.own, Peers: make(map[uint64]wellness.Report, len(h.peers)),
 		CommitWait: h.commitWait, LastCommitWait: h.lastCommitWait, LacksQuorum: c.lacksQuorum(),
 		SinceLastCommit: h.clock.Now - h.lastCommitAt, Timeout: c.cfg.StallTimeout,
 	}
@@ -143,13 +143,13 @@ func (c *Core) Health() Health {
 }
 
 // reportOn returns what this node knows of a voter, which may be itself.
-func (c *Core) reportOn(id uint64) health.Report {
+func (c *Core) reportOn(id uint64) wellness.Report {
 	if id == c.cfg.ID {
 		return c.health.own
 	}
 	p := c.health.peers[id]
 	if p == nil {
-		return health.Report{}
+		return wellness.Report{}
 	}
 	r := p.report
 	r.Stall, r.Verdict = r.Stall.Or(p.finding), p.verdict
@@ -196,17 +196,17 @@ func (c *Core) tickHealth(now time.Duration) time.Duration {
 	c.trackPeers()
 	c.ageLinks(now)
 	ages := c.measureOwnWork()
-	ages[health.Processor] = tickAge
+	ages[wellness.Processor] = tickAge
 	for part := range ages {
 		h.external[part] = min(h.observed[part], h.external[part]+step)
 		ages[part] = max(ages[part], h.external[part])
 	}
-	h.own.Stall = health.Judge(ages, timeout)
+	h.own.Stall = wellness.Judge(ages, timeout)
 	// Nodes that suffer from one cause stall one after the other.
-	isAboutToStall := health.Judge(ages, timeout/2).Disables()
+	isAboutToStall := wellness.Judge(ages, timeout/2).Disables()
 	h.own.Probation = h.probation.Observe(h.clock.Now, h.own.Stall, timeout) || isAboutToStall
 	h.own.Isolated = !c.hearsQuorum(0)
-	c.judgePeers(ages[health.Link] > timeout)
+	c.judgePeers(ages[wellness.Link] > timeout)
 	c.measureCommits()
 	return step
 }
@@ -252,16 +252,16 @@ func (c *Core) ageLinks(now time.Duration) {
 }
 
 // measureOwnWork returns the ages of the work that the core has given out.
-func (c *Core) measureOwnWork() (ages health.Ages) {
+func (c *Core) measureOwnWork() (ages wellness.Ages) {
 	h, now := &c.health, c.health.clock.Now
 	sinceDue := max(now-h.largeAppendDueAt, 0)
-	ages[health.Disk] = min(h.appends.Observe(now, h.appendsRequested, h.appendsDone), sinceDue)
+	ages[wellness.Disk] = min(h.appends.Observe(now, h.appendsRequested, h.appendsDone), sinceDue)
 	h.unstableAge = h.unstable.Observe(now, c.commitIndex, c.log.stableTo)
-	ages[health.Signing] = h.signs.Observe(now, h.signsRequested, h.signsDone)
+	ages[wellness.Signing] = h.signs.Observe(now, h.signsRequested, h.signsDone)
 	// Signatures are verified after the write, and only they hold back the commit index.
 	verifiable := min(c.rawNode.BasicStatus().GetCommit(), c.log.stableTo)
-	ages[health.Applying] = h.verifications.Observe(now, verifiable, c.commitIndex)
-	ages[health.Link] = c.ownLinkAge()
+	ages[wellness.Applying] = h.verifications.Observe(now, verifiable, c.commitIndex)
+	ages[wellness.Link] = c.ownLinkAge()
 	return ages
 }
 
@@ -289,18 +289,18 @@ func (c *Core) judgePeers(isOwnLinkStuck bool) {
 	h := &c.health
 	if c.leadTerm == 0 {
 		for _, p := range h.peers {
-			p.lag, p.finding = health.Backlog{}, health.Stall{}
+			p.lag, p.finding = wellness.Backlog{}, wellness.Stall{}
 		}
 		return
 	}
 	c.eachPeer(func(s PeerStatus, match uint64) {
 		p := h.peers[s.ID]
-		var ages health.Ages
-		ages[health.Replication] = p.lag.Observe(h.clock.Now, c.commitIndex, match)
+		var ages wellness.Ages
+		ages[wellness.Replication] = p.lag.Observe(h.clock.Now, c.commitIndex, match)
 		if !isOwnLinkStuck {
-			ages[health.Link] = p.linkAge()
+			ages[wellness.Link] = p.linkAge()
 		}
-		p.finding = health.Judge(ages, c.cfg.StallTimeout)
+		p.finding = wellness.Judge(ages, c.cfg.StallTimeout)
 	})
 }
 

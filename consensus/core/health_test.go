@@ -8,7 +8,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 	"concordat/ledger/refusal"
 	"concordat/tests/fixture"
 )
@@ -35,10 +35,10 @@ func (n *network) exchangeNotices() {
 }
 
 func (n *network) stallFlush(id uint64) {
-	n.nodes[id].core.ObserveAges(health.Ages{health.Flush: time.Hour})
+	n.nodes[id].core.ObserveAges(wellness.Ages{wellness.Flush: time.Hour})
 }
 
-func (n *network) expectStall(at, of uint64, want health.Part) {
+func (n *network) expectStall(at, of uint64, want wellness.Part) {
 	n.t.Helper()
 	h := n.nodes[at].core.Health()
 	got := h.Peers[of]
@@ -58,8 +58,8 @@ func TestAPrimaryWithAFrozenDiskGivesWayAndLosesNothing(t *testing.T) {
 	n.pass(5)
 	fixture.Equal(t, n.leader(), 2, "the primary after it")
 	fixture.Equal(t, n.nodes[2].core.TxStatus(written), StatusCommitted)
-	n.expectStall(2, 1, health.Disk)
-	n.expectStall(3, 1, health.Disk)
+	n.expectStall(2, 1, wellness.Disk)
+	n.expectStall(3, 1, wellness.Disk)
 	n.nodes[1].held["disk"] = false
 	n.pass(3)
 	n.expectStall(2, 1, 0)
@@ -73,7 +73,7 @@ func TestAPrimaryWithAStuckSignerStepsDown(t *testing.T) {
 	n.pass(stallTicks + 3)
 	fixture.Equal(t, n.leader(), 2, "the primary")
 	n.pass(3 * stallTicks)
-	n.expectStall(2, 1, health.Signing) // although its segment is gone
+	n.expectStall(2, 1, wellness.Signing) // although its segment is gone
 }
 
 func TestDisksThatAreAllSlowDeposeNoPrimary(t *testing.T) {
@@ -83,7 +83,7 @@ func TestDisksThatAreAllSlowDeposeNoPrimary(t *testing.T) {
 	}
 	n.write(1, 1)
 	n.tick(2*stallTicks, 0) // without notices, as if the backups had got the entry late
-	n.expectStall(1, 1, health.Disk)
+	n.expectStall(1, 1, wellness.Disk)
 	fixture.Equal(t, n.leader(), 1, "the primary")
 	if wait := n.nodes[1].core.Health().CommitWait; wait < StallTimeout {
 		t.Errorf("the write has waited for %v", wait)
@@ -164,7 +164,7 @@ func TestALargeEntryGetsTimeOnTheDisk(t *testing.T) {
 	value := strings.Repeat("x", 3*minDiskBytesPerSecond)
 	fixture.Must(n.nodes[1].submit("m", "large", value, Request{}))(t)
 	n.run()
-	n.nodes[1].core.ObserveAges(health.Ages{})
+	n.nodes[1].core.ObserveAges(wellness.Ages{})
 	for range stallTicks + 25 {
 		n.nodes[1].now += 1e8
 		n.nodes[1].core.tickHealth(n.nodes[1].now)
@@ -174,7 +174,7 @@ func TestALargeEntryGetsTimeOnTheDisk(t *testing.T) {
 		n.nodes[1].now += 1e8
 		n.nodes[1].core.tickHealth(n.nodes[1].now)
 	}
-	n.expectStall(1, 1, health.Disk)
+	n.expectStall(1, 1, wellness.Disk)
 }
 
 func TestOnePauseOfTheProcessIsNoStall(t *testing.T) {
@@ -215,12 +215,12 @@ func TestANodeWithALongerLogThanTheSuccessorStandsAtOnce(t *testing.T) {
 
 // It would refuse its vote to a shorter log, and not stand itself.
 func TestASickPrimaryWhoseVoteIsNeededWaitsForItsSuccessor(t *testing.T) {
-	for _, part := range []health.Part{health.Processor, health.Flush, health.Signing} {
+	for _, part := range []wellness.Part{wellness.Processor, wellness.Flush, wellness.Signing} {
 		t.Run(part.String(), func(t *testing.T) {
 			n := nodesAfterFirstWrite(t, 3, nil)
 			n.partitionNode(3)
 			n.pass(3 * ElectionTick)
-			var ages health.Ages
+			var ages wellness.Ages
 			ages[part] = time.Hour
 			n.nodes[1].core.ObserveAges(ages)
 			n.pass(stallTicks - 1)
@@ -259,7 +259,7 @@ func TestAPrimaryWithAStuckLinkCountsOnTheVoteOfASickBackup(t *testing.T) {
 func TestASickPrimaryStaysIfTheOthersAreNoQuorum(t *testing.T) {
 	n := nodesAfterFirstWrite(t, 3, nil)
 	n.partitionNode(3)
-	n.nodes[1].core.ObserveAges(health.Ages{health.Disk: time.Hour})
+	n.nodes[1].core.ObserveAges(wellness.Ages{wellness.Disk: time.Hour})
 	n.pass(2 * stallTicks)
 	fixture.Equal(t, n.leader(), 1, "the primary")
 	clear(n.cut)
@@ -296,8 +296,8 @@ func TestAStuckLinkIsBlamedOnTheRightEnd(t *testing.T) {
 	n.nodes[1].core.ObserveLink(3, 2*StallTimeout)
 	n.pass(2)
 	n.expectStall(1, 1, 0)
-	n.expectStall(1, 3, health.Link)
-	n.expectStall(3, 3, health.Link) // by the primary's word
+	n.expectStall(1, 3, wellness.Link)
+	n.expectStall(3, 3, wellness.Link) // by the primary's word
 	n.nodes[1].core.ObserveLink(3, 0)
 	n.pass(2)
 	n.expectStall(3, 3, 0)
@@ -306,7 +306,7 @@ func TestAStuckLinkIsBlamedOnTheRightEnd(t *testing.T) {
 	n.nodes[1].core.ObserveLink(3, 2*StallTimeout)
 	n.pass(2)
 	fixture.Equal(t, n.leader(), 2, "the primary")
-	n.expectStall(2, 1, health.Link)
+	n.expectStall(2, 1, wellness.Link)
 	n.expectStall(2, 3, 0)
 }
 
@@ -359,11 +359,11 @@ func TestAPrimaryThatNoForwardedRequestReachesGivesWay(t *testing.T) {
 	n.pass(1)
 	n.nodes[2].core.ObserveLink(1, 2*StallTimeout)
 	n.pass(3)
-	n.expectStall(1, 2, health.Link)
+	n.expectStall(1, 2, wellness.Link)
 	n.nodes[3].core.ObserveLink(1, 2*StallTimeout)
 	n.pass(3)
 	fixture.Equal(t, n.leader(), 2, "the primary")
-	n.expectStall(2, 1, health.Link)
+	n.expectStall(2, 1, wellness.Link)
 	n.expectStall(2, 2, 0)
 }
 
@@ -373,7 +373,7 @@ func TestABackupThatStoresNothingLags(t *testing.T) {
 	n.nodes[3].held["disk"] = true
 	n.writeAndDeliver(1, 1)
 	n.tick(stallTicks+3, 0)
-	n.expectStall(1, 3, health.Replication)
+	n.expectStall(1, 3, wellness.Replication)
 	n.expectStall(1, 2, 0)
 	remove := []NodeChange{{ID: 2}}
 	if err := n.nodes[1].core.admitChange(remove, nil); !errors.Is(err, refusal.ErrWouldStall) {
@@ -427,7 +427,7 @@ func TestANodeOnStandbyKeepsTheLeadFromOneOnProbation(t *testing.T) {
 	n.stallFlush(1)
 	n.pass(stallTicks + 2)
 	fixture.Equal(t, n.leader(), 2, "the primary after the stall")
-	n.nodes[1].core.ObserveAges(health.Ages{}) // it stalls only under the load of a primary
+	n.nodes[1].core.ObserveAges(wellness.Ages{}) // it stalls only under the load of a primary
 	n.pass(stallTicks)
 	fixture.Equal(t, n.leader(), 2, "the primary during the probation")
 	n.pass(stallTicks + 3)
@@ -438,7 +438,7 @@ func TestAHandOverPrefersANodeThatHasNotStalledLately(t *testing.T) {
 	n := nodesAfterFirstWrite(t, 3, nil)
 	n.stallFlush(2)
 	n.pass(stallTicks + 2)
-	n.nodes[2].core.ObserveAges(health.Ages{})
+	n.nodes[2].core.ObserveAges(wellness.Ages{})
 	n.pass(2)
 	n.nodes[1].core.Transfer(0)
 	n.run()

@@ -6,7 +6,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 )
 
 // This file lets a quorum of the voters keep a node from leading, whatever that node says of itself
@@ -19,14 +19,14 @@ func (c *Core) SetOpposed(ids []uint64) { c.health.objections.Opposed = ids }
 func (c *Core) SetLimits(limits []uint64) { c.health.objections.Limits = limits }
 
 // objectionsOf returns the last word of a voter. Only its limits stand while it is silent.
-func (c *Core) objectionsOf(id uint64) health.LeaderObjections {
+func (c *Core) objectionsOf(id uint64) wellness.LeaderObjections {
 	switch p := c.health.peers[id]; {
 	case p == nil:
 		return c.health.objections
 	case p.isTalking(c.cfg.StallTimeout):
 		return p.objections
 	default:
-		return health.LeaderObjections{Limits: p.objections.Limits}
+		return wellness.LeaderObjections{Limits: p.objections.Limits}
 	}
 }
 
@@ -38,19 +38,19 @@ func (c *Core) tickObjections(step time.Duration) {
 	}
 	h.own.Verdict = c.findVerdict(c.cfg.ID)
 	h.own.Objection = h.own.Verdict.Objection()
-	wouldDo := func(r health.Report) bool { // a node on probation is better than no commits
-		return r.Rank() != health.LastRank && (!r.Probation || h.commitStall.isOverdue)
+	wouldDo := func(r wellness.Report) bool { // a node on probation is better than no commits
+		return r.Rank() != wellness.LastRank && (!r.Probation || h.commitStall.isOverdue)
 	}
-	if h.leastObjection = health.Failing; wouldDo(h.own) {
+	if h.leastObjection = wellness.Failing; wouldDo(h.own) {
 		h.leastObjection = h.own.Objection
 	}
 	for id, p := range h.peers {
 		p.verdict = c.findVerdict(id)
 		p.objection = p.verdict.Objection()
 		// A leader that ranks itself last needs no further witness.
-		if id == h.objections.Failing && (p.report.Rank() == health.LastRank ||
+		if id == h.objections.Failing && (p.report.Rank() == wellness.LastRank ||
 			c.isQuorum(func(by uint64) bool { return c.objectionsOf(by).Failing == id })) {
-			p.objection = health.Failing
+			p.objection = wellness.Failing
 		}
 		if r := c.reportOn(id); p.notices.HasBegun() && wouldDo(r) {
 			h.leastObjection = min(h.leastObjection, r.Objection)
@@ -69,7 +69,7 @@ func (c *Core) tickObjections(step time.Duration) {
 	}
 }
 
-func (c *Core) findVerdict(id uint64) (v health.Verdict) {
+func (c *Core) findVerdict(id uint64) (v wellness.Verdict) {
 	v.Opposed = c.isQuorum(func(by uint64) bool {
 		return slices.Contains(c.objectionsOf(by).Opposed, id)
 	})
@@ -95,7 +95,7 @@ func (c *Core) canElectWithout(out uint64) bool { return !c.electionsFail() && c
 // or with all for 0. A vote waits for the disk.
 func (c *Core) hearsQuorum(without uint64) bool {
 	return c.isQuorum(func(id uint64) bool {
-		return id != without && c.hears(id) && c.reportOn(id).Stall.Part != health.Disk
+		return id != without && c.hears(id) && c.reportOn(id).Stall.Part != wellness.Disk
 	})
 }
 
@@ -114,8 +114,8 @@ func (c *Core) hears(id uint64) bool {
 func (c *Core) hasWithdrawnFrom(id uint64) bool {
 	p := c.health.peers[id]
 	return p != nil && p.deprioritisedFor > 0 &&
-		(p.objection == health.Failing ||
-			p.objection == health.Opposed && p.deprioritisedFor > c.cfg.StallTimeout)
+		(p.objection == wellness.Failing ||
+			p.objection == wellness.Opposed && p.deprioritisedFor > c.cfg.StallTimeout)
 }
 
 // ignores reports whether a message is dropped, as a network could drop it.

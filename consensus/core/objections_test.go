@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 	"concordat/tests/fixture"
 )
 
@@ -61,8 +61,8 @@ func TestANodeWithAStrictLimitLeadsOnlyIfItMust(t *testing.T) {
 	n.pass(2 * stallTicks)
 	fixture.Equal(t, n.leader(), 2, "the primary")
 	peers := n.nodes[2].core.Health().Peers
-	fixture.Equal(t, peers[1].Verdict, health.Verdict{StrictLimits: 0b10})
-	fixture.Equal(t, peers[3].Verdict, health.Verdict{})
+	fixture.Equal(t, peers[1].Verdict, wellness.Verdict{StrictLimits: 0b10})
+	fixture.Equal(t, peers[3].Verdict, wellness.Verdict{})
 
 	n.cut[[2]uint64{2, 3}] = true // only node 1 has the log that can win
 	n.writeAndDeliver(2, 1)
@@ -94,7 +94,7 @@ func TestBackupsLeaveAPrimaryUnderWhichNothingCommits(t *testing.T) {
 func TestAPrimaryBesideAStuckAndADeadBackupLacksAQuorum(t *testing.T) {
 	for name, freeze := range map[string]func(*network){
 		"idle": func(n *network) {
-			n.nodes[3].core.ObserveAges(health.Ages{health.Disk: 9 * StallTimeout})
+			n.nodes[3].core.ObserveAges(wellness.Ages{wellness.Disk: 9 * StallTimeout})
 			n.pass(2 * stallTicks)
 		},
 		"a backup that admits nothing": func(n *network) {
@@ -113,7 +113,7 @@ func TestAPrimaryBesideAStuckAndADeadBackupLacksAQuorum(t *testing.T) {
 		expect(false)
 		freeze(n)
 		expect(true)
-		n.nodes[3].core.ObserveAges(health.Ages{})
+		n.nodes[3].core.ObserveAges(wellness.Ages{})
 		n.pass(3)
 		expect(false)
 	}

@@ -5,7 +5,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 	"concordat/tests/fixture"
 )
 
@@ -73,7 +73,7 @@ func TestAStrictNodeWithTheLongerLogGetsItsVotes(t *testing.T) {
 func TestProbationKeepsNoPrimaryThatCommitsNothing(t *testing.T) {
 	n := nodesWithDefaultTimeouts(t, 1)
 	for _, m := range n.nodes {
-		m.core.health.probation.GaveWay(0, health.Replication, 100*StallTimeout)
+		m.core.health.probation.GaveWay(0, wellness.Replication, 100*StallTimeout)
 	}
 	n.write(1, 1)
 	n.expectOthersTakeOver(func() {})

@@ -8,7 +8,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 	"concordat/tests/fixture"
 )
 
@@ -130,7 +130,7 @@ func TestBackupsThatCannotDoBetterKeepALatePrimary(t *testing.T) {
 		"they are no quorum": func(n *network) { n.partitionNode(3) },
 		"they are on probation": func(n *network) {
 			for _, m := range n.nodes {
-				m.core.health.probation.GaveWay(0, health.Processor, time.Hour)
+				m.core.health.probation.GaveWay(0, wellness.Processor, time.Hour)
 			}
 		},
 	} {
@@ -167,7 +167,7 @@ func TestAPrimaryThatIsVotedOutWhileLateIsOnProbation(t *testing.T) {
 	n.tick(1, 1)
 	clear(n.cut)
 	n.pass(stallTicks)
-	fixture.Equal(t, n.nodes[1].core.Health().Own, health.Report{Probation: true})
+	fixture.Equal(t, n.nodes[1].core.Health().Own, wellness.Report{Probation: true})
 }
 
 // A queue that fills lets heartbeats through at a fraction of their pace.

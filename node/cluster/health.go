@@ -5,7 +5,7 @@ package cluster
 import (
 	"time"
 
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 )
 
 // IsStalled reports whether a part of this node does not keep up, so that it cannot do its work.
@@ -37,7 +37,7 @@ func (c *Channels) noticeFor(to uint64) []byte {
 }
 
 func (c *Channels) observeNotice(from uint64, payload []byte) {
-	if n, ok := health.ParseNotice(payload); ok && c.cfg.Ledger() != nil {
+	if n, ok := wellness.ParseNotice(payload); ok && c.cfg.Ledger() != nil {
 		c.cfg.Ledger().ObserveNotice(from, n)
 	}
 }

@@ -23,7 +23,7 @@ var pure = []string{
 	"ledger/mldsa", "ledger/merkle", "ledger/base/escape", "ledger/prefix", "ledger/receipt",
 	"ledger/sealed", "ledger/secret", "ledger/base/sha", "ledger/share", "ledger/snapshot",
 	"ledger/witness", "node/tools/follow/alert", "node/tools/follow/internal/core",
-	"consensus/core", "consensus/health",
+	"consensus/core", "consensus/wellness",
 	"governance", "governance/auth", "governance/preview", "governance/snpfloor",
 	"governance/tables", "governance/jwtkeys", "governance/certs",
 	"governance/action", "governance/electorate", "governance/organisation", "governance/orgcert",

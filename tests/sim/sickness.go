@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"concordat/consensus/core"
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 )
 
 // This file has the faults that leave a node alive and unable to work. In a run of RunSick they are
@@ -34,20 +34,20 @@ const (
 type ailment struct {
 	name string
 	// parts are those of which the node may be accused. Without any, it counts as well.
-	parts []health.Part
+	parts []wellness.Part
 	// keepsLead means that a primary with it must not be deposed.
 	keepsLead bool
 }
 
 var (
-	frozenDisk   = &ailment{name: "frozen disk", parts: []health.Part{health.Disk}}
-	slowDisk     = &ailment{name: "slow disk", parts: []health.Part{health.Disk}}
-	frozenState  = &ailment{name: "frozen state folder", parts: []health.Part{health.Flush}}
-	stuckSigner  = &ailment{name: "stuck signer", parts: []health.Part{health.Signing}}
-	unreadLog    = &ailment{name: "unread log", parts: []health.Part{health.Log}, keepsLead: true}
-	lostPackets  = &ailment{name: "lost large packets", parts: []health.Part{health.Link}}
+	frozenDisk   = &ailment{name: "frozen disk", parts: []wellness.Part{wellness.Disk}}
+	slowDisk     = &ailment{name: "slow disk", parts: []wellness.Part{wellness.Disk}}
+	frozenState  = &ailment{name: "frozen state folder", parts: []wellness.Part{wellness.Flush}}
+	stuckSigner  = &ailment{name: "stuck signer", parts: []wellness.Part{wellness.Signing}}
+	unreadLog    = &ailment{name: "unread log", parts: []wellness.Part{wellness.Log}, keepsLead: true}
+	lostPackets  = &ailment{name: "lost large packets", parts: []wellness.Part{wellness.Link}}
 	thinLink     = &ailment{name: "thin link", keepsLead: true}
-	starvedTicks = &ailment{name: "starved processor", parts: []health.Part{health.Processor}}
+	starvedTicks = &ailment{name: "starved processor", parts: []wellness.Part{wellness.Processor}}
 	// tricklingLink moves a byte now and then, so that no part of its node stalls.
 	tricklingLink = &ailment{name: "trickling link"}
 
@@ -113,7 +113,7 @@ func (n *node) tickDelay() time.Duration {
 
 // observeAges tells the core of the work that only the shell sees.
 func (n *node) observeAges() {
-	var ages health.Ages
+	var ages wellness.Ages
 	for _, a := range []*ailment{frozenState, unreadLog} {
 		if n.has(a) {
 			ages[a.parts[0]] = n.w.now - n.sickness.since
@@ -242,7 +242,7 @@ func (w *world) runEpisode(a *ailment, v victims) {
 
 func (w *world) areAllWell() bool {
 	return w.currentLeader() != nil && !slices.ContainsFunc(w.nodes, func(n *node) bool {
-		return n.core.Health().Own != health.Report{}
+		return n.core.Health().Own != wellness.Report{}
 	})
 }
 
@@ -275,7 +275,7 @@ func (w *world) checkOneSickNode(n *node, a *ailment, length time.Duration) {
 }
 
 // reportOn returns what a node knows of a voter's health.
-func (n *node) reportOn(voter *node) health.Report {
+func (n *node) reportOn(voter *node) wellness.Report {
 	if voter == n {
 		return n.core.Health().Own
 	}

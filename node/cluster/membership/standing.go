@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"concordat/consensus/core"
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 	"concordat/ledger"
 )
 
@@ -40,12 +40,12 @@ type ConsensusStatus struct {
 // PeerProgress is how far another node is.
 type PeerProgress struct {
 	NodeID           string
-	Seqno            ledger.Seqno  // the node has the ledger up to here
-	Silent           time.Duration // since it was last heard from
-	Stopped          bool          // it said that it has stopped
-	IneligibleReason string        // why it gets no seat, see Replacer
-	Report           health.Report // of a voter: whether it keeps up
-	Unreachable      bool          // that reason is a failed dial, see Reachability
+	Seqno            ledger.Seqno    // the node has the ledger up to here
+	Silent           time.Duration   // since it was last heard from
+	Stopped          bool            // it said that it has stopped
+	IneligibleReason string          // why it gets no seat, see Replacer
+	Report           wellness.Report // of a voter: whether it keeps up
+	Unreachable      bool            // that reason is a failed dial, see Reachability
 }
 
 // Peer finds what is known of a node.

@@ -5,7 +5,7 @@ package monitor
 import (
 	"net"
 
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 	"concordat/node/cluster/membership"
 	"concordat/node/serve/endpoints/operator"
 )
@@ -26,7 +26,7 @@ func peerStalls(r *scrapeState) (out []sample) {
 	}
 	type subject struct {
 		host string
-		part health.Part
+		part wellness.Part
 	}
 	oldest := map[subject]float64{}
 	for _, p := range r.standing.Peers {

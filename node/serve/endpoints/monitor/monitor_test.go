@@ -16,7 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
 	"concordat/consensus/core"
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 	"concordat/governance/certs"
 	"concordat/governance/preview"
 	"concordat/governance/tables"
@@ -89,20 +89,20 @@ func (fakeNode) Certificates() []certs.Certificate {
 func (fakeNode) Standing() membership.ConsensusStatus {
 	return membership.ConsensusStatus{
 		View: 2, Leadership: membership.Leader, Voters: ids, Peers: []membership.PeerProgress{
-			{NodeID: ids[1], Seqno: 1, Report: stalled(health.Log)},
-			{NodeID: ids[2], Silent: 90 * time.Second, Report: stalled(health.Replication)},
+			{NodeID: ids[1], Seqno: 1, Report: stalled(wellness.Log)},
+			{NodeID: ids[2], Silent: 90 * time.Second, Report: stalled(wellness.Replication)},
 		},
 		Health: core.Health{Timeout: 5 * time.Second},
 	}
 }
 
-func stalled(part health.Part) health.Report {
-	return health.Report{Stall: health.Stall{Part: part, Age: time.Minute}, Standby: true}
+func stalled(part wellness.Part) wellness.Report {
+	return wellness.Report{Stall: wellness.Stall{Part: part, Age: time.Minute}, Standby: true}
 }
 
 func (fakeNode) Health() operator.Health {
 	return operator.Health{
-		Report: stalled(health.Log), CommitWait: 9 * time.Second, CommitTimeout: 6 * time.Second,
+		Report: stalled(wellness.Log), CommitWait: 9 * time.Second, CommitTimeout: 6 * time.Second,
 	}
 }
 

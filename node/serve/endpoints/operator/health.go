@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"concordat/consensus/core"
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 	"concordat/node/host/config"
 	"concordat/node/nodeapi"
 	"concordat/node/serve/http/frontend"
@@ -14,7 +14,7 @@ import (
 
 // Health is a node's judgement of itself. It is zero while the node has no ledger.
 type Health struct {
-	health.Report
+	wellness.Report
 	// CommitWait is how long writes wait for their commit. They are late beyond CommitTimeout.
 	CommitWait, CommitTimeout time.Duration
 	// LacksQuorum means that nothing can commit under the primary that the node knows.
@@ -38,7 +38,7 @@ func NewHealth(h core.Health, signatureDelay time.Duration) Health {
 	return out
 }
 
-func viewReport(r health.Report) nodeapi.Report {
+func viewReport(r wellness.Report) nodeapi.Report {
 	view := nodeapi.Report{
 		HarmfulKeys: config.ServiceKeys(r.StrictLimits), Opposed: r.Opposed, Probation: r.Probation,
 		Standby: r.Standby,

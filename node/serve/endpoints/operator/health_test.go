@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"concordat/consensus/core"
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 	"concordat/governance/tables"
 	"concordat/ledger/keys"
 	"concordat/ledger/refusal"
@@ -45,8 +45,8 @@ func (p *fakeNode) SaveStandby(standby bool) error {
 	return nil
 }
 
-func (p *fakeNode) ProbeDisk(part health.Part) error {
-	if part == health.Disk {
+func (p *fakeNode) ProbeDisk(part wellness.Part) error {
+	if part == wellness.Disk {
 		if p.diskProbes.Add(1); p.frozen != nil {
 			<-p.frozen
 		}
@@ -79,13 +79,13 @@ func TestLagNamesStallsAndCountsFromThePrimarysEnd(t *testing.T) {
 	w.expect(w.join(backup), 200, "")
 	w.ledger.committed = 1 // of 2
 	w.node.health = Health{
-		Report:     health.Report{Stall: health.Stall{Part: health.Log, Age: time.Second}},
+		Report:     wellness.Report{Stall: wellness.Stall{Part: wellness.Log, Age: time.Second}},
 		CommitWait: 9 * time.Second, CommitTimeout: 6 * time.Second,
 	}
 	w.node.standing.Peers = []membership.PeerProgress{{
 		NodeID: backup.key.ID(), Seqno: 1,
-		Report: health.Report{
-			Stall: health.Stall{Part: health.Disk, Age: time.Minute}, Standby: true,
+		Report: wellness.Report{
+			Stall: wellness.Stall{Part: wellness.Disk, Age: time.Minute}, Standby: true,
 		},
 	}}
 	own := `"stalled":{"age_ms":1000,"disables":false,"part":"log"}`

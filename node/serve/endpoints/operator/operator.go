@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 	"concordat/governance/certs"
 	"concordat/governance/tables"
 	"concordat/ledger"
@@ -100,7 +100,7 @@ type Node interface {
 	// Health takes no lock.
 	Health() Health
 	// ProbeDisk writes a small file to the disk of health.Disk or health.Flush, and syncs it.
-	ProbeDisk(health.Part) error
+	ProbeDisk(wellness.Part) error
 	// ProbeLink sends a large message to another node, and waits for the response.
 	ProbeLink(ctx context.Context, id string) error
 	// OperatorID returns the id of the certificate of this node's operator, "" for none.

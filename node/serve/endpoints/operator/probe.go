@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 	"concordat/node/serve/http/frontend"
 )
 
@@ -96,7 +96,7 @@ func (h *handlers) runProbe(c *frontend.Context) error {
 			"This node is not part of a service yet.")
 	}
 	disks, links := map[string]*probe{}, map[string]*probe{}
-	for _, part := range []health.Part{health.Disk, health.Flush} {
+	for _, part := range []wellness.Part{wellness.Disk, wellness.Flush} {
 		name := part.String()
 		disks[name] = h.probes.start(name, func() error { return h.Node.ProbeDisk(part) })
 	}

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	rule "concordat/consensus/health"
+	"concordat/consensus/wellness"
 	"concordat/governance/tables"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/base/silence"
@@ -133,9 +133,9 @@ func (f *Facts) judgeWork(w *Work) (part, why string) {
 	case len(w.Failed) > 0:
 		return w.Failed[0], "a small write failed, or did not end in time"
 	case len(unreached) > 0 && f.isCutOff(w):
-		return rule.Link.String(), "its large messages reach no other node"
+		return wellness.Link.String(), "its large messages reach no other node"
 	case len(unreached) > 0:
-		return rule.Link.String(), "its large messages do not reach node " + shortIDs(unreached)
+		return wellness.Link.String(), "its large messages do not reach node " + shortIDs(unreached)
 	case w.ReadFault != nil:
 		return partRead, quote(w.ReadFault)
 	}
@@ -158,7 +158,7 @@ func (f *Facts) isBehindStuckLink() bool {
 	return len(responding) == 1 &&
 		slices.ContainsFunc(f.SelfReports, func(r nodeapi.SelfReport) bool {
 			return r.ID == responding[0].ID && r.Stalled != nil &&
-				r.Stalled.Part == rule.Link.String()
+				r.Stalled.Part == wellness.Link.String()
 		})
 }
 

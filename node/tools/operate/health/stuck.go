@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	rule "concordat/consensus/health"
+	"concordat/consensus/wellness"
 	"concordat/governance/tables"
 	"concordat/node/nodeapi"
 )
@@ -25,29 +25,29 @@ type Finding struct {
 
 // partAdvice has, for each part, what waits, and what the operator does about it.
 var partAdvice = map[string]struct{ work, remedy string }{
-	rule.Processor.String(): {
+	wellness.Processor.String(): {
 		"its timers have been late", "give the node more processor time, and check for swapping",
 	},
-	rule.Disk.String(): {"a write to the ledger has waited", "check the disk of ledger.directory"},
-	rule.Flush.String(): {
+	wellness.Disk.String(): {"a write to the ledger has waited", "check the disk of ledger.directory"},
+	wellness.Flush.String(): {
 		"a write of its state has waited", "check the disk of ledger.state_directory",
 	},
-	rule.Signing.String(): {
+	wellness.Signing.String(): {
 		"a signature has waited", "check the node's processor, and restart it if that lasts",
 	},
-	rule.Applying.String(): {
+	wellness.Applying.String(): {
 		"entries have waited to be applied",
 		"check the node's processor, memory and disks, and restart it if that lasts",
 	},
-	rule.Link.String(): {
+	wellness.Link.String(): {
 		"bytes between it and other nodes have waited",
 		"check the site's link for its rate, and for large packets that get lost (MTU)",
 	},
-	rule.Replication.String(): {
+	wellness.Replication.String(): {
 		"it has lacked committed entries",
 		"wait if the node has just come back, or else check its link and its disk",
 	},
-	rule.Log.String(): {
+	wellness.Log.String(): {
 		"its log has not been read", "fix the program or the disk that takes the node's log",
 	},
 }
@@ -96,11 +96,11 @@ func (f *Facts) listFindings() []Finding {
 		}
 	}
 	isCause := func(o Finding) bool {
-		return o.Part != rule.Log.String() && o.Part != rule.Replication.String()
+		return o.Part != wellness.Log.String() && o.Part != wellness.Replication.String()
 	}
 	if f.Commits.AreLate() && !slices.ContainsFunc(list, isCause) && f.hearsQuorum() {
 		list = append(list, Finding{
-			NodeID: f.Commits.Primary, Part: rule.Link.String(),
+			NodeID: f.Commits.Primary, Part: wellness.Link.String(),
 			problem: "is the primary, and its link seems too slow for the load",
 		})
 	}
@@ -158,11 +158,11 @@ func (s *Summary) judgeProgress(f *Facts) string {
 func describeCure(f *Facts, found *Finding) string {
 	cure := cmp.Or(partAdvice[found.Part].remedy, probeAdvice[found.Part], "read the node's log")
 	if f.Network != nil && found.NodeID == f.Network.Primary && len(f.Progress) > 1 &&
-		found.Part != rule.Log.String() {
+		found.Part != wellness.Log.String() {
 		cure += "; `concordat node standby` lets another node lead meanwhile"
 	}
 	// On a thin link of the primary, the connection to one backup may crowd out that to another.
-	isOfPath := found.Part == rule.Link.String() || found.Part == rule.Replication.String()
+	isOfPath := found.Part == wellness.Link.String() || found.Part == wellness.Replication.String()
 	if primary := f.Commits.Primary; isOfPath && primary != "" && primary != found.NodeID {
 		cure += "; the cause may also be at the other end, node " + shortIDs([]string{primary})
 	}

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	rule "concordat/consensus/health"
+	"concordat/consensus/wellness"
 	"concordat/governance/organisation"
 	"concordat/governance/tables"
 	"concordat/node/client"
@@ -148,7 +148,7 @@ func TestStuckNodesAreNamed(t *testing.T) {
 }
 
 func TestEachPartHasAdvice(t *testing.T) {
-	for part := rule.Part(1); int(part) < len(rule.Ages{}); part++ {
+	for part := wellness.Part(1); int(part) < len(wellness.Ages{}); part++ {
 		if partAdvice[part.String()].remedy == "" {
 			t.Errorf("status has no advice for the part %s", part)
 		}

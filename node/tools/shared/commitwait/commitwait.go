@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"concordat/consensus/health"
+	"concordat/consensus/wellness"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
@@ -78,7 +78,7 @@ func waitAndWatch(ctx context.Context, c Service, id ledger.TxID, onProgress fun
 
 // isRunning counts a node that only lacks entries, since it may be catching up.
 func isRunning(n *nodeapi.Progress) bool {
-	isStuck := n.IsDisabled() && n.Stalled.Part != health.Replication.String()
+	isStuck := n.IsDisabled() && n.Stalled.Part != wellness.Replication.String()
 	return !n.Stopped && !isStuck && n.WasHeardWithin(heardWithin)
 }
 

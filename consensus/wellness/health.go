@@ -1,9 +1,9 @@
-// Package health has the rule by which a node is well: none of its parts has work that has been
+// Package wellness has the rule by which a node is well: none of its parts has work that has been
 // unfinished for longer than a timeout. Heartbeats prove nothing, because they pass through nothing
 // that requests need.
 //
 // The package is pure. It has no clock, and its callers pass the time.
-package health
+package wellness
 
 import "time"
 

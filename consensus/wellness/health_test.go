@@ -1,4 +1,4 @@
-package health
+package wellness
 
 import (
 	"encoding/hex"

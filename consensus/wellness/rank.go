@@ -1,4 +1,4 @@
-package health
+package wellness
 
 // Objection is the gravest objection that a quorum has against a voter as the leader.
 type Objection uint8
