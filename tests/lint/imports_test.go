@@ -36,7 +36,7 @@ var rooms = []struct {
 }
 
 // builtinApps are written on the public API for applications, and on nothing else of the node.
-var builtinApps = []string{"js-apps/ledger", "js-apps/transparency"}
+var builtinApps = []string{"js-apps/ledgerapp", "js-apps/transparency"}
 
 func TestRoomsImportOnlyDownwards(t *testing.T) {
 	for _, p := range packages(t) {

@@ -2,12 +2,12 @@
 package builtins
 
 import (
-	"concordat/js-apps/ledger"
+	"concordat/js-apps/ledgerapp"
 	"concordat/js-apps/transparency"
 	"concordat/node/app"
 )
 
 // All returns the applications.
 func All() []app.Builtin {
-	return []app.Builtin{ledger.Builtin, transparency.Builtin}
+	return []app.Builtin{ledgerapp.Builtin, transparency.Builtin}
 }

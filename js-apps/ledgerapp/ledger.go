@@ -1,10 +1,10 @@
-// Package ledger is the built-in application that keeps entries in collections, with the data-plane
-// API of Azure confidential ledger. docs/spec/entries.md has its routes. It uses only the public
-// API, and is a model for applications in Go.
+// Package ledgerapp is the built-in application that keeps entries in collections, with the
+// data-plane API of Azure confidential ledger. docs/spec/entries.md has its routes. It uses only
+// the public API, and is a model for applications in Go.
 //
 // The state has only the newest entry of each collection. The service's ledger keeps the earlier
 // ones, and the node's index finds them. So the state does not grow with the entries.
-package ledger
+package ledgerapp
 
 import (
 	"net/http"

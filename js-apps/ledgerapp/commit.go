@@ -1,4 +1,4 @@
-package ledger
+package ledgerapp
 
 import (
 	"net/http"
