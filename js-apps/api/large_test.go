@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"concordat/js-apps/api"
-	"concordat/js-apps/runtime/image"
+	"concordat/js-apps/runtime/memimage"
 	"concordat/ledger/kv"
 )
 
@@ -18,7 +18,7 @@ func TestMain(m *testing.M) {
 	// A script's time is real time, and a busy machine can use it up. So only a script that
 	// is meant to run out of time gets a short limit.
 	api.DefaultLimits.Time = time.Minute
-	if err := image.WatchWrites(); err != nil {
+	if err := memimage.WatchWrites(); err != nil {
 		fmt.Println("everything is copied:", err)
 	}
 	os.Exit(m.Run())

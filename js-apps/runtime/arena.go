@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"concordat/js-apps/runtime/image"
+	"concordat/js-apps/runtime/memimage"
 	"concordat/js-apps/runtime/region"
 )
 
@@ -70,7 +70,7 @@ type arenaBaseline struct {
 	end    uintptr
 	free   [numSizeClasses]uintptr
 	large  []region.Span
-	image  *image.Image
+	image  *memimage.Image
 	spans  []region.Span // that the image has
 	bytes  int           // of the image
 	moves  int           // of the region, when the image last learnt where it is
@@ -218,7 +218,7 @@ func (a *arena) saveBaseline() error {
 	for _, span := range s.spans {
 		s.bytes += span.Size
 	}
-	s.image = image.Save(a.pagesOf(s.spans))
+	s.image = memimage.Save(a.pagesOf(s.spans))
 	a.baseline = s
 	return nil
 }

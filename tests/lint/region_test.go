@@ -19,7 +19,7 @@ func TestOnlyPackageRegionReachesAnEnginesMemory(t *testing.T) {
 	seen := false
 	for name, text := range repositoryFiles(t, "*.go") {
 		if !inAny(name, []string{"js-apps/runtime", "js-apps/api"}) || strings.HasSuffix(name, "_test.go") ||
-			inAny(name, []string{"js-apps/runtime/region", "js-apps/runtime/image"}) {
+			inAny(name, []string{"js-apps/runtime/region", "js-apps/runtime/memimage"}) {
 			continue
 		}
 		seen = seen || strings.Contains(text, "ptrAt[")

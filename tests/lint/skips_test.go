@@ -17,7 +17,7 @@ import (
 var maySkip = []string{
 	"tests/fixture/skip.go",
 	"node/deploy", // tests/run/deploy fails if one of them skips
-	"js-apps/runtime/image/watch_linux_test.go", // a test of code that older kernels never run
+	"js-apps/runtime/memimage/watch_linux_test.go", // a test of code that older kernels never run
 }
 
 // A test skips itself only because of a flag. What lacks a tool calls fixture.Missing.

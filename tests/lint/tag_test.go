@@ -19,7 +19,7 @@ var needsMoreThanGo = regexp.MustCompile(`fixture\.Missing\(|wantest\.|revision\
 func TestWhatNeedsMoreThanGoHasTheTag(t *testing.T) {
 	// The first needs only /proc, and the second lacks nothing without its flag. Other modules are
 	// outside ./...
-	exempt := []string{"js-apps/runtime/image/watch_linux_test.go", "tests/lint/program_test.go"}
+	exempt := []string{"js-apps/runtime/memimage/watch_linux_test.go", "tests/lint/program_test.go"}
 	for name := range repositoryFiles(t, "*/go.mod") {
 		exempt = append(exempt, path.Dir(name))
 	}

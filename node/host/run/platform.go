@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"concordat/js-apps/runtime"
-	"concordat/js-apps/runtime/image"
+	"concordat/js-apps/runtime/memimage"
 	"concordat/ledger/base/clock"
 	"concordat/node/attest/device"
 	"concordat/node/attest/fetch"
@@ -65,7 +65,7 @@ func (p *Process) openPlatform(ctx context.Context, c *config.Node,
 		}
 		clock.CacheReadings()
 		limitThreads()
-	} else if err := image.WatchWrites(); err != nil {
+	} else if err := memimage.WatchWrites(); err != nil {
 		log.Info("calls of a large JavaScript application are slower on this machine: its kernel does not tell which memory a call wrote", "reason", err)
 	}
 	return machine, nil

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"concordat/js-apps/runtime/image"
+	"concordat/js-apps/runtime/memimage"
 	"concordat/node"
 	"concordat/node/attest/virtual"
 	"concordat/node/host/budget"
@@ -105,7 +105,7 @@ func Serve(file string) error {
 	if err != nil {
 		return err
 	}
-	if err := image.WatchWrites(); err != nil { // as in package cli
+	if err := memimage.WatchWrites(); err != nil { // as in package cli
 		return err
 	}
 	run.LimitHeap(budget.ProcessPlan())

@@ -1,9 +1,9 @@
-// Package image saves the content of memory at one moment, and restores it.
+// Package memimage saves the content of memory at one moment, and restores it.
 //
 // It can always do so by copying all of it. Where the kernel reports which pages were written since
 // (see WatchWrites), it copies only those. The cost of restoring then depends on the written pages,
 // not on the size of the memory.
-package image
+package memimage
 
 import (
 	"bytes"
