@@ -6,7 +6,7 @@ import (
 	"errors"
 	"slices"
 
-	"concordat/js-apps/api/internal/web"
+	"concordat/js-apps/api/internal/whatwg"
 	"concordat/js-apps/runtime"
 )
 
@@ -28,10 +28,10 @@ var webFunctions = []hostFunction{
 // installWebGlobals adds a getter for each web global, which loads its code at the first use.
 func (it *interpreter) installWebGlobals() bool {
 	i := it.iso
-	if web.Compile() != nil {
+	if whatwg.Compile() != nil {
 		return false
 	}
-	exports, natives := web.Load(i, "install"), newFunctionObject(i, webFunctions)
+	exports, natives := whatwg.Load(i, "install"), newFunctionObject(i, webFunctions)
 	defer i.Free(exports)
 	defer i.Free(natives)
 	if exports.IsException() || natives.IsException() {
@@ -69,7 +69,7 @@ func loadWebModule(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) ru
 	if !ok {
 		return runtime.Exception
 	}
-	return web.Load(i, name)
+	return whatwg.Load(i, name)
 }
 
 // maxWebChunkBytes bounds what one call decodes or fills, and so its time and host memory.
@@ -78,7 +78,7 @@ const maxWebChunkBytes = 64 << 10
 func decodeUTF8(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
 	data, _ := i.Bytes(args[0])
 	flush := i.ToBool(args[1]) && len(data) <= maxWebChunkBytes
-	text, read, valid := web.DecodeUTF8(data[:min(len(data), maxWebChunkBytes)], flush)
+	text, read, valid := whatwg.DecodeUTF8(data[:min(len(data), maxWebChunkBytes)], flush)
 	return arrayArgument(i, []any{string(text), read, valid})
 }
 
@@ -105,23 +105,23 @@ func parseURL(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime
 		texts[k] = text
 	}
 	input, part, value := texts[0], texts[1], texts[2]
-	work := int64(min(len(input)+len(value), 2*web.MaxURLBytes)) * urlWorkFactor
+	work := int64(min(len(input)+len(value), 2*whatwg.MaxURLBytes)) * urlWorkFactor
 	granted := i.ChargeHost(work)
 	defer i.ChargeHost(-work)
 	if !granted {
 		return i.ThrowOutOfMemory()
 	}
-	var u web.URL
+	var u whatwg.URL
 	var err error
 	if part == "base" {
-		u, err = web.ParseURL(input, value)
+		u, err = whatwg.ParseURL(input, value)
 	} else {
-		u, err = web.SetURLPart(input, part, value)
+		u, err = whatwg.SetURLPart(input, part, value)
 	}
 	switch {
 	case !i.CheckTime():
 		return runtime.Exception
-	case errors.Is(err, web.ErrLongURL):
+	case errors.Is(err, whatwg.ErrLongURL):
 		return i.Throw(runtime.RangeError, err.Error())
 	case err != nil:
 		return runtime.Null

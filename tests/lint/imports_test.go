@@ -84,7 +84,7 @@ var owners = map[string]string{
 	"modernc.org/libc":               "js-apps/runtime",
 	"golang.org/x/arch":              "js-apps/runtime/verify",
 	"github.com/spf13/cobra":         "node/tools/cli",
-	"github.com/nlnwa/whatwg-url":    "js-apps/api/internal/web",
+	"github.com/nlnwa/whatwg-url":    "js-apps/api/internal/whatwg",
 	"go.yaml.in/yaml":                "node/host/config",
 	"github.com/golang-jwt/jwt":      "node/serve/auth/jwt",
 	"golang.org/x/net/http2":         "node/serve/http/server",

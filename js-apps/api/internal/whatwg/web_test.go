@@ -1,4 +1,4 @@
-package web_test
+package whatwg_test
 
 import (
 	"fmt"
@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"concordat/js-apps/api"
-	"concordat/js-apps/api/internal/web"
+	"concordat/js-apps/api/internal/whatwg"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/memory"
 )
@@ -233,12 +233,12 @@ func FuzzURL(f *testing.F) {
 	f.Add("../a?b#c", "https://u:p@bücher.example:1/x/y", "[::1]:2")
 	f.Add("/c|", "file://0x7f.1", "file")
 	f.Fuzz(func(t *testing.T, input, base, value string) {
-		u, err := web.ParseURL(input, base)
+		u, err := whatwg.ParseURL(input, base)
 		if err != nil || len(u[0]) > 4<<10 {
 			return
 		}
 		for part := range strings.FieldsSeq("protocol password host hostname port pathname search hash") {
-			if _, err := web.SetURLPart(u[0], part, value); err == web.ErrInvalidURL {
+			if _, err := whatwg.SetURLPart(u[0], part, value); err == whatwg.ErrInvalidURL {
 				t.Fatalf("%q does not parse again", u[0])
 			}
 		}
@@ -249,9 +249,9 @@ func FuzzDecodeUTF8(f *testing.F) {
 	f.Add([]byte("a\xf0\x9f"), []byte("\x98\x80\xed\xa0"))
 	f.Fuzz(func(t *testing.T, head, tail []byte) {
 		data := []byte(string(head) + string(tail))
-		whole, _, valid := web.DecodeUTF8(data, true)
-		first, read, _ := web.DecodeUTF8(head, false)
-		second, _, _ := web.DecodeUTF8(data[read:], true)
+		whole, _, valid := whatwg.DecodeUTF8(data, true)
+		first, read, _ := whatwg.DecodeUTF8(head, false)
+		second, _, _ := whatwg.DecodeUTF8(data[read:], true)
 		if string(first)+string(second) != string(whole) || valid != utf8.Valid(data) {
 			t.Errorf("%q in parts: %q %q", whole, first, second)
 		}

@@ -1,7 +1,7 @@
-// Package web implements the globals of the web's standards: URL, TextEncoder and the others. The
-// classes are JavaScript, so the engine's limits and its reset cover them. Go has what would be
+// Package whatwg implements the globals of the web's standards: URL, TextEncoder and the others.
+// The classes are JavaScript, so the engine's limits and its reset cover them. Go has what would be
 // slow or long there.
-package web
+package whatwg
 
 import (
 	"context"

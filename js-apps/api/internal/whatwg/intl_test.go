@@ -1,4 +1,4 @@
-package web_test
+package whatwg_test
 
 import (
 	"strings"
