@@ -22,7 +22,7 @@ var pure = []string{
 	"ledger/answer", "ledger/proof", "ledger/disclosure",
 	"ledger/mldsa", "ledger/merkle", "ledger/base/escape", "ledger/prefix", "ledger/receipt",
 	"ledger/sealed", "ledger/secret", "ledger/base/sha", "ledger/share", "ledger/snapshot",
-	"ledger/witness", "node/tools/follow/alert", "node/tools/follow/internal/core",
+	"ledger/witness", "node/tools/follow/alert", "node/tools/follow/internal/sourceplan",
 	"consensus/core", "consensus/wellness",
 	"governance", "governance/auth", "governance/preview", "governance/snpfloor",
 	"governance/tables", "governance/jwtkeys", "governance/certs",

@@ -7,7 +7,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/receipt"
-	"concordat/node/tools/follow/internal/core"
+	"concordat/node/tools/follow/internal/sourceplan"
 	"concordat/node/tools/recover/backup"
 )
 
@@ -43,11 +43,11 @@ func (in *entryBuffer) appendEntries(run []byte) error {
 		}
 		switch {
 		case err != nil:
-			return core.NewFault(Lies, "what it sent as entry %d cannot be read: %v",
+			return sourceplan.NewFault(Lies, "what it sent as entry %d cannot be read: %v",
 				in.nextSeqno(),
 				err)
 		case e.Seqno != in.nextSeqno():
-			return core.NewFault(Lies, "it sent %v when asked for entry %d", e.ID(), in.nextSeqno())
+			return sourceplan.NewFault(Lies, "it sent %v when asked for entry %d", e.ID(), in.nextSeqno())
 		case len(in.entries) == 0 && in.head != nil:
 			if !in.head.matchesEntry(&e) {
 				return differsFault(&e, in.head.ID)
@@ -57,7 +57,7 @@ func (in *entryBuffer) appendEntries(run []byte) error {
 		}
 		in.size += len(raw) + entryCost
 		if in.size > in.maxBytes {
-			return core.NewFault(Lies, "it sent more than %d bytes up to entry %d that no signature covers; if the service does that, raise --max-unsigned", in.maxBytes, e.Seqno)
+			return sourceplan.NewFault(Lies, "it sent more than %d bytes up to entry %d that no signature covers; if the service does that, raise --max-unsigned", in.maxBytes, e.Seqno)
 		}
 		in.entries, run = append(in.entries, e), rest
 	}
@@ -122,7 +122,7 @@ func (s *Signature) matchesEntry(e *ledger.Entry) bool {
 }
 
 func differsFault(theirs *ledger.Entry, ours ledger.TxID) *Fault {
-	f := core.NewFault(Differs,
+	f := sourceplan.NewFault(Differs,
 		"its transaction %v is not the transaction %v that this follower verified",
 		theirs.ID(), ours)
 	f.Entry = bytes.Clone(theirs.Raw)

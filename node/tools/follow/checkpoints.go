@@ -18,7 +18,7 @@ import (
 	"concordat/ledger/merkle"
 	"concordat/ledger/witness"
 	"concordat/node/tools/follow/alert"
-	"concordat/node/tools/follow/internal/core"
+	"concordat/node/tools/follow/internal/sourceplan"
 )
 
 // checkpointAt returns the checkpoint of an audited point.
@@ -129,8 +129,8 @@ func (f *Follower) findDroppedCheckpoint(ctx context.Context, v *verifiedView, s
 			}
 		}
 		if !MemoryIn(f.opts.Dir).acceptsCheckpointLoss(c, id) {
-			found := core.NewFault(Drops, "%s, and its service %s was recovered from a ledger that lacks that: see `concordat roots check`", c, id)
-			return core.DropFault(found, math.MaxUint64) // the copy loses nothing
+			found := sourceplan.NewFault(Drops, "%s, and its service %s was recovered from a ledger that lacks that: see `concordat roots check`", c, id)
+			return sourceplan.DropFault(found, math.MaxUint64) // the copy loses nothing
 		}
 	}
 	return nil

@@ -1,32 +1,32 @@
 package follow
 
-import "concordat/node/tools/follow/internal/core"
+import "concordat/node/tools/follow/internal/sourceplan"
 
 // ErrRefused: something is not what the service signed, or not what this follower verified.
-var ErrRefused = core.ErrRefused
+var ErrRefused = sourceplan.ErrRefused
 
 // Fault is what a source did wrong. It has a Kind, a Text of one line that is safe to print, and
 // the source's own unverified Entry if it differs or drops. It is an ErrRefused, unless it may pass
 // by itself.
-type Fault = core.Fault
+type Fault = sourceplan.Fault
 
 // FaultKind tells what is wrong with a source.
-type FaultKind = core.FaultKind
+type FaultKind = sourceplan.FaultKind
 
 // The kinds of faults.
 const (
 	// Unreachable: it does not respond, or responds with an error.
-	Unreachable = core.Unreachable
+	Unreachable = sourceplan.Unreachable
 	// Stalls: it does not send what it says that it has.
-	Stalls = core.Stalls
+	Stalls = sourceplan.Stalls
 	// Lies: it sent what the service did not sign, or a recovery with a false record of votes.
-	Lies = core.Lies
+	Lies = sourceplan.Lies
 	// Foreign: it has the ledger of another service.
-	Foreign = core.Foreign
+	Foreign = sourceplan.Foreign
 	// Differs: it has another transaction than the one that the follower verified.
-	Differs = core.Differs
+	Differs = sourceplan.Differs
 	// Undecided: it has a recovery that members have not opened.
-	Undecided = core.Undecided
+	Undecided = sourceplan.Undecided
 	// Drops: it has a recovery that lacks transactions which the follower verified, or knows of.
-	Drops = core.Drops
+	Drops = sourceplan.Drops
 )

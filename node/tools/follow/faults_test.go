@@ -17,7 +17,7 @@ import (
 	"concordat/governance/history"
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/node/tools/follow/internal/core"
+	"concordat/node/tools/follow/internal/sourceplan"
 	"concordat/tests/fixture"
 )
 
@@ -71,9 +71,9 @@ func TestAForgeryFaultClearsWithTheTrueEntries(t *testing.T) {
 			fixture.Fails(t, f.CatchUp(t.Context()), ErrRefused)
 			now.Store(then)
 			// a transient fault does not replace the forgery
-			f.sources[0].recordFault(f, core.StallFault(1))
-			for range 2 * core.MaxMisses {
-				time.Sleep(core.CompareInterval)
+			f.sources[0].recordFault(f, sourceplan.StallFault(1))
+			for range 2 * sourceplan.MaxMisses {
+				time.Sleep(sourceplan.CompareInterval)
 				f.probeSource(t.Context(), f.sources[0])
 			}
 			fixture.Equal(t, cmp.Or(f.sources[0].loadState().ReadFault, &Fault{}).Kind, want,

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"concordat/node/tools/follow/internal/core"
+	"concordat/node/tools/follow/internal/sourceplan"
 	"concordat/node/tools/recover/backup"
 )
 
@@ -69,7 +69,7 @@ type transferMeter struct {
 // countBytes records bytes that have arrived, or a response without any.
 func (s *readSession) countBytes(n int) {
 	var claimed uint64
-	s.source.updateState(s.Follower, func(c *core.Source) {
+	s.source.updateState(s.Follower, func(c *sourceplan.Source) {
 		c.Received(n)
 		claimed = c.Claim.Commit.Seqno
 	})

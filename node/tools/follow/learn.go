@@ -11,7 +11,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger/base/retry"
 	"concordat/ledger/kv"
-	"concordat/node/tools/follow/internal/core"
+	"concordat/node/tools/follow/internal/sourceplan"
 	"concordat/node/tools/operate/seeds"
 )
 
@@ -128,7 +128,7 @@ func (f *Follower) startProbes(ctx context.Context, all *sync.WaitGroup, sources
 		all.Go(func() {
 			probe := func(ctx context.Context) { f.probeSource(ctx, s) }
 			probe(ctx)
-			retry.Every(ctx, core.ProbeInterval, probe)
+			retry.Every(ctx, sourceplan.ProbeInterval, probe)
 		})
 	}
 }

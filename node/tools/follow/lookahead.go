@@ -12,7 +12,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/ledger/base/jsondoc"
-	"concordat/node/tools/follow/internal/core"
+	"concordat/node/tools/follow/internal/sourceplan"
 )
 
 // rowCost is about the memory of a row or a table, apart from its bytes.
@@ -26,7 +26,7 @@ type lookahead struct {
 	claimed  string       // id of the source's service when it began
 	head     *Signature
 	stream   *audit.Stream
-	route    *core.Route
+	route    *sourceplan.Route
 	distrust error // why the newest signature is not trusted
 
 	// history is nil unless the lookahead began at a signature of the trusted service.
@@ -46,7 +46,7 @@ type lookahead struct {
 func (v *verifier) newLookahead(claim Claim) (*lookahead, error) {
 	s := &lookahead{
 		from: v.headSeqno(), head: v.Signed, stream: audit.NewStream(v.Point),
-		route:          core.NewRoute(v.headSeqno(), v.Goal),
+		route:          sourceplan.NewRoute(v.headSeqno(), v.Goal),
 		singleRowBytes: map[string]int{},
 		claimed:        keyID(claim.Service),
 	}
@@ -71,7 +71,7 @@ func (s *lookahead) isVoid(head ledger.Seqno, claim Claim) bool {
 func (v *verifier) auditAhead(s *lookahead, batch []ledger.Entry) (*audit.Point, error) {
 	at, err := s.stream.Next(batch)
 	if err != nil {
-		return nil, core.NewFault(Lies, "%v", err)
+		return nil, sourceplan.NewFault(Lies, "%v", err)
 	}
 	size := 0
 	for i := range len(batch) - 1 {
@@ -81,7 +81,7 @@ func (v *verifier) auditAhead(s *lookahead, batch []ledger.Entry) (*audit.Point,
 		}
 	}
 	if s.governanceBytes > v.opts.MaxUnsigned {
-		return nil, core.NewFault(Lies, "it sent more than %d bytes of governance that no trusted service signed; if that is right, raise --max-unsigned", v.opts.MaxUnsigned)
+		return nil, sourceplan.NewFault(Lies, "it sent more than %d bytes of governance that no trusted service signed; if that is right, raise --max-unsigned", v.opts.MaxUnsigned)
 	}
 	s.recovers = at.Recovers()
 	s.head, s.distrust = parseSignature(&batch[len(batch)-1]), v.verifySigner(at)
@@ -89,7 +89,7 @@ func (v *verifier) auditAhead(s *lookahead, batch []ledger.Entry) (*audit.Point,
 		at.Belongs(at.ServiceCert(), false) != nil {
 		s.distrust = fmt.Errorf("%w; --accept-node-signatures accepts that", s.distrust)
 	}
-	end := core.SignedRoot{ID: s.head.ID, Root: s.head.Root}
+	end := sourceplan.SignedRoot{ID: s.head.ID, Root: s.head.Root}
 	voted := s.openedByVote && s.discrepancy == "" && !at.Recovers() &&
 		!v.knowsService(at.ServiceCert())
 	atGoal := s.route.Goal != nil && *s.route.Goal == end
@@ -103,7 +103,7 @@ func (v *verifier) auditAhead(s *lookahead, batch []ledger.Entry) (*audit.Point,
 		!v.knowsService(at.ServiceCert()) && at.Began() > v.headSeqno() {
 		v.addCheckpoints(checkpointAt(at))
 	}
-	audited := core.Batch{
+	audited := sourceplan.Batch{
 		End: end, Bytes: size, Trusted: trusted, InRecovery: s.history != nil,
 	}
 	s.route.Extend(audited, v.opts.MaxUnsigned)
@@ -122,10 +122,10 @@ func (s *lookahead) observeEntry(entries []ledger.Entry) error {
 	}
 	ev, err := s.history.Entry(context.Background(), e)
 	if errors.Is(err, history.ErrNoVerdict) { // that says nothing about the source
-		return core.NewFault(Stalls, "its recovery is not checked yet: %v", err)
+		return sourceplan.NewFault(Stalls, "its recovery is not checked yet: %v", err)
 	}
 	if err != nil {
-		return core.NewFault(Lies, "%v", err)
+		return sourceplan.NewFault(Lies, "%v", err)
 	}
 	if ev == nil {
 		return nil
@@ -188,24 +188,24 @@ func (s *lookahead) exhaustedFault() *Fault {
 	const name = "if members agree with it, give its certificate as --service-cert"
 	switch {
 	case s.distrust == nil:
-		return core.NewFault(Stalls, "it no longer sends what it sent before")
+		return sourceplan.NewFault(Stalls, "it no longer sends what it sent before")
 	case errors.Is(s.distrust, errNotOpen):
-		return core.NewFault(Undecided, "%v", s.distrust)
+		return sourceplan.NewFault(Undecided, "%v", s.distrust)
 	case errors.Is(s.distrust, errLost):
-		return core.NewFault(Differs,
+		return sourceplan.NewFault(Differs,
 			"it has the transactions from %v on, which this organisation gave up",
 			s.revivedLoss.First)
 	case s.discrepancy != "":
-		return core.NewFault(Lies, "it has a recovery that contradicts the members, at %s; %s",
+		return sourceplan.NewFault(Lies, "it has a recovery that contradicts the members, at %s; %s",
 			s.discrepancy, name)
 	case s.history != nil && s.ruled && s.recovers:
-		return core.NewFault(Undecided, "it has a recovery that is not open yet")
+		return sourceplan.NewFault(Undecided, "it has a recovery that is not open yet")
 	case s.history != nil:
-		return core.NewFault(Undecided,
+		return sourceplan.NewFault(Undecided,
 			"it has a recovery that members have not opened by vote; %s",
 			name)
 	}
-	return core.NewFault(Foreign, "its ledger up to %v is %v", s.head.ID, s.distrust)
+	return sourceplan.NewFault(Foreign, "its ledger up to %v is %v", s.head.ID, s.distrust)
 }
 
 // batchEnd is core.Route.BatchEnd, and 0 for a nil lookahead.
@@ -217,7 +217,7 @@ func (s *lookahead) batchEnd() ledger.Seqno {
 }
 
 // nextWaypoint is core.Route.NextWaypoint, and nil for a nil lookahead.
-func (s *lookahead) nextWaypoint() *core.Waypoint {
+func (s *lookahead) nextWaypoint() *sourceplan.Waypoint {
 	if s == nil {
 		return nil
 	}

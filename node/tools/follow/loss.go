@@ -12,7 +12,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/ledger/chunk"
-	"concordat/node/tools/follow/internal/core"
+	"concordat/node/tools/follow/internal/sourceplan"
 )
 
 // Loss is a range of verified transactions that a recovered service lacks. The organisation
@@ -136,7 +136,7 @@ func (f *Follower) acceptLoss(ctx context.Context, s *trackedSource) (lost bool,
 	}
 	for _, s := range f.listSources() {
 		s.lookahead = nil
-		s.updateState(f, (*core.Source).Reset)
+		s.updateState(f, (*sourceplan.Source).Reset)
 	}
 	return true, f.applyLoss(ctx, from)
 }

@@ -10,7 +10,7 @@ import (
 	"concordat/governance/organisation"
 	"concordat/governance/tables"
 	"concordat/ledger/kv"
-	"concordat/node/tools/follow/internal/core"
+	"concordat/node/tools/follow/internal/sourceplan"
 	"concordat/node/tools/operate/ownnode"
 )
 
@@ -53,13 +53,13 @@ func (f *Follower) markOwnSources() {
 	own := f.readOwnInterfaces()
 	for _, s := range f.listSources() {
 		isOwn := ownnode.HasURL(own, s.String())
-		s.updateState(f, func(c *core.Source) { c.IsOwn = isOwn })
+		s.updateState(f, func(c *sourceplan.Source) { c.IsOwn = isOwn })
 	}
 }
 
 // logFallback logs when reads go from the own node to those of others, and when they come back.
 func (f *Follower) logFallback(next *trackedSource) {
-	isOwn := func(s core.Source) bool { return s.IsOwn }
+	isOwn := func(s sourceplan.Source) bool { return s.IsOwn }
 	state := next.loadState()
 	switch {
 	case f.readsOthers == !state.IsOwn, state.Fault() != nil:

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/node/tools/follow/internal/core"
+	"concordat/node/tools/follow/internal/sourceplan"
 )
 
 // probeSource requests the claim of a source, and does what else core.Probe asks for.
@@ -15,11 +15,11 @@ func (f *Follower) probeSource(ctx context.Context, s *trackedSource) {
 	v := f.view.Load()
 	probe := s.prober.Begin(s.loadState(), v.headSeqno(), v.store)
 	began := time.Now()
-	limited, stop := context.WithTimeout(ctx, core.ProbeTimeout)
+	limited, stop := context.WithTimeout(ctx, sourceplan.ProbeTimeout)
 	claim, err := s.Claim(limited)
 	stop()
 	probe.Claimed(claim, time.Since(began), err)
-	limited, stop = context.WithTimeout(ctx, core.ProbeTimeout)
+	limited, stop = context.WithTimeout(ctx, sourceplan.ProbeTimeout)
 	defer stop()
 	if probe.NeedsComparison(time.Now()) {
 		fault, comparedAt := f.compareLedger(limited, v, s, claim), time.Now()
@@ -33,13 +33,13 @@ func (f *Follower) probeSource(ctx context.Context, s *trackedSource) {
 		f.checkpointClaim(limited, v, s, claim, stuck)
 	}
 	if ctx.Err() == nil && f.view.Load().store == v.store { // else the result is void
-		s.updateState(f, func(c *core.Source) { c.ProbeEnded(probe) })
+		s.updateState(f, func(c *sourceplan.Source) { c.ProbeEnded(probe) })
 	}
 }
 
 // recheckEntries gives a probe the entries that it rechecks: the source's, and the copy's.
 func (f *Follower) recheckEntries(ctx context.Context, v *verifiedView, s *trackedSource,
-	probe *core.Probe) {
+	probe *sourceplan.Probe) {
 	var theirs []byte // fetched, and not matched yet
 	for {
 		from, ok := probe.NextRecheck()
@@ -82,7 +82,7 @@ func (f *Follower) compareLedger(ctx context.Context, v *verifiedView, s *tracke
 	other := id != "" && !v.knowsService(claim.Service)
 	// the first service of a ledger may have come before the trusted one, but not after it
 	if other && claim.Began.Seqno == 1 && len(v.Services) > 0 && v.Services[0].Began == 1 {
-		return core.NewFault(Foreign, "it is a node of another service, %s", id)
+		return sourceplan.NewFault(Foreign, "it is a node of another service, %s", id)
 	}
 	seqno := min(claim.Commit.Seqno, v.headSeqno())
 	if seqno == 0 || f.showsSameRoot(ctx, v, s, seqno) {
@@ -99,7 +99,7 @@ func (f *Follower) compareLedger(ctx context.Context, v *verifiedView, s *tracke
 		from = uint64(sort.Search(int(from-2), parted)) + 1
 	}
 	if first, err := f.readTransaction(v, from); err == nil && from > 1 && ctx.Err() == nil {
-		found = core.DropFault(found, from)
+		found = sourceplan.DropFault(found, from)
 		found.Text = fmt.Sprintf("its service %s was recovered from a ledger that lacks the transactions %v to %v, which this follower verified", id, first.ID, v.Signed.ID)
 	}
 	return found
@@ -133,7 +133,7 @@ func (f *Follower) compareEntry(ctx context.Context, v *verifiedView, s *tracked
 		theirs, err = ledger.ParseEntry(raw)
 	}
 	if err != nil || theirs.Seqno != seqno {
-		return core.NewFault(Lies, "it sent something else when asked for entry %d", seqno)
+		return sourceplan.NewFault(Lies, "it sent something else when asked for entry %d", seqno)
 	}
 	ours, err := f.readTransaction(v, seqno)
 	if err != nil {

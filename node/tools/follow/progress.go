@@ -6,7 +6,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
-	"concordat/node/tools/follow/internal/core"
+	"concordat/node/tools/follow/internal/sourceplan"
 )
 
 // Progress tells how the follower is doing.
@@ -63,7 +63,7 @@ func (f *Follower) Progress() Progress {
 			sources[i].String(), s.Claim.Commit, s.Fault(),
 		})
 	}
-	p.Target, p.Withheld = core.Target(states, p.Head), core.Withheld(states, p.Head.Seqno)
+	p.Target, p.Withheld = sourceplan.Target(states, p.Head), sourceplan.Withheld(states, p.Head.Seqno)
 	p.Lag = p.Target.Seqno - p.Head.Seqno
 	f.mu.Lock()
 	defer f.mu.Unlock()

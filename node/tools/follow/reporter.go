@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/kv"
 	"concordat/node/host/metrics"
 	"concordat/node/tools/follow/alert"
-	"concordat/node/tools/follow/internal/core"
+	"concordat/node/tools/follow/internal/sourceplan"
 )
 
 // statusReporter raises alerts, and writes the status.
@@ -207,7 +207,7 @@ func progressAlerts(p *Progress, ruled bool) (list []alert.Alert) {
 	}
 	for _, s := range p.Sources {
 		switch {
-		case s.Fault == nil || core.IsTransient(s.Fault) || ruled && s.Fault.Kind == Undecided:
+		case s.Fault == nil || sourceplan.IsTransient(s.Fault) || ruled && s.Fault.Kind == Undecided:
 		case s.Fault.Kind == Drops:
 			add(alert.TurnedBack, s.Name, s.Fault.Text)
 		default:

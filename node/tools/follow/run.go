@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"concordat/ledger/base/retry"
-	"concordat/node/tools/follow/internal/core"
+	"concordat/node/tools/follow/internal/sourceplan"
 )
 
 // syncInterval is the time between two syncs of the ledger files.
@@ -26,7 +26,7 @@ func (f *Follower) Run(ctx context.Context) error {
 	defer stop()
 	f.learnSources()
 	f.startProbes(ctx, &all, f.listSources())
-	all.Go(func() { retry.Every(ctx, core.ProbeInterval, f.checkSources) })
+	all.Go(func() { retry.Every(ctx, sourceplan.ProbeInterval, f.checkSources) })
 	all.Go(func() {
 		retry.Every(ctx, syncInterval, func(context.Context) {
 			f.checkCopy()
@@ -34,13 +34,13 @@ func (f *Follower) Run(ctx context.Context) error {
 		})
 	})
 	f.verifier.stopped = ctx.Done()
-	var scheduler core.Scheduler
+	var scheduler sourceplan.Scheduler
 	for ctx.Err() == nil {
 		if f.sourcesOutdated.Load() {
 			f.sourcesOutdated.Store(false)
 			f.learnSources()
 			f.startProbes(ctx, &all, f.listUnprobed())
-			scheduler = core.Scheduler{}
+			scheduler = sourceplan.Scheduler{}
 		}
 		if err := f.readNextSource(ctx, &scheduler); err != nil && ctx.Err() == nil {
 			return err
@@ -50,8 +50,8 @@ func (f *Follower) Run(ctx context.Context) error {
 }
 
 // observe returns the input of the scheduler. Any goroutine may call it.
-func (f *Follower) observe() core.Observation {
-	o := core.Observation{Now: time.Now(), Sources: f.loadSourceStates()}
+func (f *Follower) observe() sourceplan.Observation {
+	o := sourceplan.Observation{Now: time.Now(), Sources: f.loadSourceStates()}
 	o.Head, o.Writing = f.view.Load().headSeqno(), f.writing.Load()
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -60,7 +60,7 @@ func (f *Follower) observe() core.Observation {
 }
 
 // readNextSource reads the source that the scheduler chooses, or waits a moment if none is ready.
-func (f *Follower) readNextSource(ctx context.Context, scheduler *core.Scheduler) error {
+func (f *Follower) readNextSource(ctx context.Context, scheduler *sourceplan.Scheduler) error {
 	if err := f.verifier.store.backgroundError(); err != nil {
 		return err
 	}
@@ -87,13 +87,13 @@ func (f *Follower) readNextSource(ctx context.Context, scheduler *core.Scheduler
 
 // runRead reads from a source until it fails or a tick ends the read. A second goroutine ticks, and
 // owns read until runRead returns.
-func (f *Follower) runRead(ctx context.Context, s *trackedSource, read *core.Read) error {
+func (f *Follower) runRead(ctx context.Context, s *trackedSource, read *sourceplan.Read) error {
 	ctx, stop := context.WithCancel(ctx)
 	var ticker sync.WaitGroup
 	defer ticker.Wait()
 	defer stop()
 	ticker.Go(func() {
-		retry.Every(ctx, core.TickInterval, func(context.Context) {
+		retry.Every(ctx, sourceplan.TickInterval, func(context.Context) {
 			if read.Tick(f.observe()) || f.sourcesOutdated.Load() ||
 				f.view.Load().store.backgroundError() != nil {
 				stop()
@@ -171,7 +171,7 @@ func (f *Follower) catchUpWith(ctx context.Context, s *trackedSource) error {
 		return err
 	}
 	if s.loadState().ReadFault != nil {
-		limited, stop := context.WithTimeout(ctx, core.ProbeTimeout)
+		limited, stop := context.WithTimeout(ctx, sourceplan.ProbeTimeout)
 		defer stop()
 		f.checkpointClaim(limited, f.view.Load(), s, probed.Claim, true)
 	}

@@ -8,7 +8,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
-	"concordat/node/tools/follow/internal/core"
+	"concordat/node/tools/follow/internal/sourceplan"
 	"concordat/node/tools/recover/backup"
 )
 
@@ -60,7 +60,7 @@ func (v *verifier) readFrom(ctx context.Context, from *trackedSource, until ledg
 			s.pauseIntake()
 		}
 		if err != nil {
-			from.failedRange = core.Range{From: max(v.headSeqno(), 1), To: s.buffer.nextSeqno()}
+			from.failedRange = sourceplan.Range{From: max(v.headSeqno(), 1), To: s.buffer.nextSeqno()}
 			return err
 		}
 		if n < fullResponseBytes && until == 0 {
@@ -91,13 +91,13 @@ func (s *readSession) fetchAndProcess(ctx context.Context) (int, error) {
 	case ctx.Err() != nil && len(run) == 0:
 		return 0, nil
 	case err != nil:
-		return 0, core.NewFault(Unreachable, "%v", err)
+		return 0, sourceplan.NewFault(Unreachable, "%v", err)
 	case lacksQuorum(s.source.Source):
-		return 0, core.NewFault(Undecided, "it has a recovery that waits for more of its nodes")
+		return 0, sourceplan.NewFault(Undecided, "it has a recovery that waits for more of its nodes")
 	case len(run) == 0 && s.isLookingAhead():
 		return 0, s.source.lookahead.exhaustedFault()
 	case len(run) == 0 && s.until != 0:
-		return 0, core.StallFault(s.until)
+		return 0, sourceplan.StallFault(s.until)
 	}
 	// the entries before a bad one count
 	refused := s.buffer.appendEntries(run)
@@ -163,7 +163,7 @@ func (s *readSession) applyBatch(batch []ledger.Entry) error {
 	err := s.verifyAndStore(batch, ahead)
 	if errors.Is(err, errUntrustedSigner) {
 		if ahead != nil {
-			return core.NewFault(Lies, "it sent other entries up to %v than before",
+			return sourceplan.NewFault(Lies, "it sent other entries up to %v than before",
 				batch[len(batch)-1].ID())
 		}
 		s.source.lookahead, err = s.newLookahead(s.source.loadState().Claim)
@@ -174,7 +174,7 @@ func (s *readSession) applyBatch(batch []ledger.Entry) error {
 	}
 	s.buffer.discardBefore(s.Signed)
 	clear(s.paused) // those intakes continue an older head
-	s.source.updateState(s.Follower, func(c *core.Source) { c.Delivered(s.headSeqno()) })
+	s.source.updateState(s.Follower, func(c *sourceplan.Source) { c.Delivered(s.headSeqno()) })
 	if ahead != nil {
 		ahead.from = s.headSeqno()
 		ahead.route.Advance()
@@ -193,7 +193,7 @@ func (s *readSession) lookAhead(batch []ledger.Entry) error {
 		return err
 	}
 	s.source.successor.Store(ahead.successorAt(at, s.Signed))
-	s.source.updateState(s.Follower, func(c *core.Source) { c.LookedAhead(ahead.head.ID.Seqno) })
+	s.source.updateState(s.Follower, func(c *sourceplan.Source) { c.LookedAhead(ahead.head.ID.Seqno) })
 	s.buffer.discardBefore(ahead.head)
 	if ahead.route.IsProven() {
 		s.resetBuffer()

@@ -17,7 +17,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/node/tools/follow/internal/core"
+	"concordat/node/tools/follow/internal/sourceplan"
 	"concordat/tests/fixture"
 )
 
@@ -293,7 +293,7 @@ func (f *fadingNode) Entries(ctx context.Context, from ledger.Seqno, limit int) 
 type slowWrites struct{ chunk.FS }
 
 func (s slowWrites) Create(name string) (chunk.File, error) {
-	time.Sleep(5 * core.MinStallTimeout)
+	time.Sleep(5 * sourceplan.MinStallTimeout)
 	return s.FS.Create(name)
 }
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/node/tools/follow/internal/core"
+	"concordat/node/tools/follow/internal/sourceplan"
 	"concordat/node/tools/recover/backup"
 )
 
@@ -31,7 +31,7 @@ type resumableSource interface {
 // Claim is what a source says about its ledger. Commit is its newest committed signature. Service
 // is the certificate of its service, Began the first transaction of that service, and Open whether
 // it is open. These three are zero if the source does not tell.
-type Claim = core.Claim
+type Claim = sourceplan.Claim
 
 // trackedSource is a Source with what the follower knows about it.
 type trackedSource struct {
@@ -41,32 +41,32 @@ type trackedSource struct {
 	// Owned by the goroutine of Run.
 	lookahead   *lookahead
 	stopProbes  context.CancelFunc
-	failedRange core.Range // what it sent in vain before its last fault
+	failedRange sourceplan.Range // what it sent in vain before its last fault
 
 	// successor is the last one that a lookahead found there. The goroutine of Run writes it.
 	successor atomic.Pointer[auditedSuccessor]
 
 	// Owned by the goroutine that probes the source.
-	prober       core.Prober
+	prober       sourceplan.Prober
 	checkpointed ledger.TxID // its commit in the last checkpoint
 
 	mu    sync.Mutex
-	state core.Source // guarded by mu
+	state sourceplan.Source // guarded by mu
 }
 
 func newTrackedSource(s Source) *trackedSource {
 	_, isFolder := s.(*Folder)
-	return &trackedSource{Source: s, state: core.Source{IsFolder: isFolder}}
+	return &trackedSource{Source: s, state: sourceplan.Source{IsFolder: isFolder}}
 }
 
-func (s *trackedSource) loadState() core.Source {
+func (s *trackedSource) loadState() sourceplan.Source {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.state
 }
 
 // updateState passes an event to the state of a source, and logs a new kind of fault.
-func (s *trackedSource) updateState(f *Follower, event func(*core.Source)) {
+func (s *trackedSource) updateState(f *Follower, event func(*sourceplan.Source)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before := s.state.Fault()
@@ -86,16 +86,16 @@ func (s *trackedSource) requestTimeout() time.Duration {
 
 // recordFault records the fault with which a read ended.
 func (s *trackedSource) recordFault(f *Follower, fault *Fault) {
-	s.updateState(f, func(c *core.Source) { c.ReadFailed(fault, s.failedRange, time.Now()) })
+	s.updateState(f, func(c *sourceplan.Source) { c.ReadFailed(fault, s.failedRange, time.Now()) })
 }
 
 // loadSourceStates returns the states of all sources, in their order.
-func (f *Follower) loadSourceStates() []core.Source {
+func (f *Follower) loadSourceStates() []sourceplan.Source {
 	return loadStates(f.listSources())
 }
 
-func loadStates(sources []*trackedSource) []core.Source {
-	states := make([]core.Source, len(sources))
+func loadStates(sources []*trackedSource) []sourceplan.Source {
+	states := make([]sourceplan.Source, len(sources))
 	for i, s := range sources {
 		states[i] = s.loadState()
 	}

@@ -9,7 +9,7 @@ import (
 	"concordat/ledger/audit"
 	"concordat/ledger/keys"
 	"concordat/ledger/witness"
-	"concordat/node/tools/follow/internal/core"
+	"concordat/node/tools/follow/internal/sourceplan"
 )
 
 // resumeState is what the follower must know to continue after its head. Views share its slices, so
@@ -42,7 +42,7 @@ type resumeState struct {
 	VotedOverlap *tables.FormerAuthority `json:",omitempty"`
 	// Goal is set while the follower is on a route that a lookahead proved. No trusted service may
 	// have signed the head then, so the next lookahead could not prove the route again.
-	Goal *core.SignedRoot `json:",omitempty"`
+	Goal *sourceplan.SignedRoot `json:",omitempty"`
 }
 
 // serviceIdentity is one identity of the service. Each recovery makes a new one.

@@ -15,7 +15,7 @@ import (
 	"concordat/ledger/audit"
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
-	"concordat/node/tools/follow/internal/core"
+	"concordat/node/tools/follow/internal/sourceplan"
 	"concordat/node/tools/recover/backup"
 )
 
@@ -99,7 +99,7 @@ var errUntrustedSigner = errors.New("another service signed")
 func (v *verifier) verifyAndStore(batch []ledger.Entry, s *lookahead) error {
 	at, err := v.stream.Next(batch)
 	if err != nil {
-		return core.NewFault(Lies, "%v", err)
+		return sourceplan.NewFault(Lies, "%v", err)
 	}
 	head := parseSignature(&batch[len(batch)-1])
 	head.Entry, head.Service = bytes.Clone(head.Entry), at.ServiceCert()

@@ -1,5 +1,6 @@
-// Package core decides how a follower uses its sources: which one is read next and for how long,
-// what a probe requests, which fault each source has, and where a lookahead sets its waypoints.
+// Package sourceplan decides how a follower uses its sources: which one is read next and for how
+// long, what a probe requests, which fault each source has, and where a lookahead sets its
+// waypoints.
 //
 // It takes events and the time, and returns decisions. It has no clock, randomness, file, socket,
 // lock or goroutine, and verifies nothing. Package follow does the I/O and the audit, and reports
@@ -59,4 +60,4 @@
 // A source that feeds a lookahead for ever can starve an honest one that is slower than
 // MinStallTimeout. It has no fault, so it shortens the other's rounds and resets the stall timeout.
 // Until its route is proven, it cannot be told from an honest source with a long recovery.
-package core
+package sourceplan
