@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/base/retry"
 	"concordat/node/host/outputs"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/enclave/manifest"
+	"concordat/node/tools/enclave/sgxmanifest"
 )
 
 type enclaveApp struct{ *cmdutil.App }
@@ -31,16 +31,16 @@ func enclaveCommand(base *cmdutil.App) *cobra.Command {
 
 // lintResult is the output of enclave lint.
 type lintResult struct {
-	Valid    bool               `json:"valid"`
-	Memory   int                `json:"protected_memory_mib"`
-	Findings []manifest.Finding `json:"findings"`
+	Valid    bool                  `json:"valid"`
+	Memory   int                   `json:"protected_memory_mib"`
+	Findings []sgxmanifest.Finding `json:"findings"`
 }
 
 // errManifest is printed after the findings, which have all details.
 var errManifest = errors.New("do not sign a node with this manifest: see the findings")
 
 func (a enclaveApp) lintCmd() *cobra.Command {
-	var build manifest.Build
+	var build sgxmanifest.Build
 	c := &cobra.Command{
 		Use:   "lint FILE",
 		Short: "Check the manifest of an enclave before it is signed",
@@ -58,21 +58,21 @@ func (a enclaveApp) lintCmd() *cobra.Command {
 	return c
 }
 
-func (a enclaveApp) lintManifest(name string, build manifest.Build) error {
+func (a enclaveApp) lintManifest(name string, build sgxmanifest.Build) error {
 	text, err := a.ReadJSON(name)
 	if err != nil {
 		return err
 	}
-	m, err := manifest.Parse(text)
+	m, err := sgxmanifest.Parse(text)
 	if err != nil {
 		return cmdutil.Usagef("%s: %w", name, err)
 	}
 	out := lintResult{
-		Valid: true, Memory: m.EPC(), Findings: append([]manifest.Finding{},
-			manifest.Lint(m, build)...),
+		Valid: true, Memory: m.EPC(), Findings: append([]sgxmanifest.Finding{},
+			sgxmanifest.Lint(m, build)...),
 	}
 	for _, f := range out.Findings {
-		out.Valid = out.Valid && f.Severity != manifest.Error
+		out.Valid = out.Valid && f.Severity != sgxmanifest.Error
 	}
 	if err := a.Print(out, func(w io.Writer) {
 		for _, f := range out.Findings {

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"concordat/node/tools/develop/sandbox"
-	"concordat/node/tools/enclave/manifest"
+	"concordat/node/tools/enclave/sgxmanifest"
 	"concordat/tests/e2e/enclave/standin"
 	"concordat/tests/fixture"
 )
@@ -38,7 +38,7 @@ func checkOneMeasurement(t *testing.T, e *sandbox.Enclave) {
 	fixture.Equal(t, strings.Join(differing, ", "),
 		`"manifest" is different, "measurement" is different`)
 
-	m := fixture.Must(manifest.Parse(fixture.File(t, first, "enclave.json")))(t)
+	m := fixture.Must(sgxmanifest.Parse(fixture.File(t, first, "enclave.json")))(t)
 	for _, f := range m.Files {
 		fixture.Equal(t, filepath.IsLocal(f.Source), true, f.Source, "is the builder's")
 	}

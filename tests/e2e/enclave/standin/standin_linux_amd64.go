@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"testing"
 
-	"concordat/node/tools/enclave/manifest"
+	"concordat/node/tools/enclave/sgxmanifest"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
@@ -57,13 +57,13 @@ func Install(t testing.TB) string {
 }
 
 // readManifest returns the manifest with which a program was signed.
-func readManifest(program string) (*manifest.Manifest, error) {
+func readManifest(program string) (*sgxmanifest.Manifest, error) {
 	text, err := os.ReadFile(program)
 	if err != nil {
 		return nil, err
 	}
 	_, signed, _ := bytes.Cut(text, []byte(manifestMark))
-	return manifest.Parse(signed)
+	return sgxmanifest.Parse(signed)
 }
 
 // standInTool signs nothing, but needs the files that `ego` needs, and measures them.
@@ -98,7 +98,7 @@ func appendManifest(name string) error {
 	if err != nil {
 		return err
 	}
-	m, err := manifest.Parse(text)
+	m, err := sgxmanifest.Parse(text)
 	if err != nil {
 		return err
 	}

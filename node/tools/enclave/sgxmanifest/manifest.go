@@ -1,8 +1,8 @@
-// Package manifest reads and checks the manifest of an SGX enclave under EGo (enclave.json). `ego
-// sign` makes from it what the processor measures: the size of the memory, and the files and
+// Package sgxmanifest reads and checks the manifest of an SGX enclave under EGo (enclave.json).
+// `ego sign` makes from it what the processor measures: the size of the memory, and the files and
 // variables that come from the host. Lint finds faults that keep the enclave from starting, make it
 // unsafe, or leave a node too little memory.
-package manifest
+package sgxmanifest
 
 import (
 	"bytes"
