@@ -105,13 +105,13 @@ func receiverOf(d *ast.FuncDecl) string {
 
 var citation = regexp.MustCompile(`^[^/]*"[^"]*\bdocs/[\w/]+\.md`)
 
-// A test of the packages finds the pages that go through manual.Cite, and would miss others.
+// A test of the packages finds the pages that go through docref.Cite, and would miss others.
 func TestMessagesCiteTheManualThroughOneFunction(t *testing.T) {
 	fixture.Equal(t, citation.MatchString(`	return errors.New("see docs/spec/node.md")`), true)
 	for name, text := range repositoryFiles(t, "*.go", ":!*_test.go", ":!tests", ":!node/deploy") {
 		for line := range strings.Lines(text) {
 			if code, _, _ := strings.Cut(line, " // "); citation.MatchString(code) {
-				t.Errorf("%s cites a page by itself: use manual.Cite in %s", name, line)
+				t.Errorf("%s cites a page by itself: use docref.Cite in %s", name, line)
 			}
 		}
 	}

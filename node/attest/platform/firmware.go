@@ -10,7 +10,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/firmware"
 	"concordat/node/attest/snp"
-	"concordat/node/host/manual"
+	"concordat/node/host/docref"
 )
 
 // firmwareOnlyVendors are the clouds whose SEV-SNP machines measure only their firmware, by the
@@ -25,7 +25,7 @@ const (
 
 // FirmwareOnlyAdvice says what to do on such a machine.
 var FirmwareOnlyAdvice = "the measurement of this SEV-SNP machine covers only the cloud's firmware, so every other program there would pass for this node: choose a place of " +
-	manual.Cite("ENCLAVES.md") + ", or accept that with attestation.snp_allow_firmware_only"
+	docref.Cite("ENCLAVES.md") + ", or accept that with attestation.snp_allow_firmware_only"
 
 // IsFirmwareOnlyCloud reports whether the machine names a cloud that measures only firmware on
 // SEV-SNP. The host can name any vendor, so this prevents mistakes and no attack.

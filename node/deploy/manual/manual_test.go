@@ -51,8 +51,8 @@ func grep(t *testing.T, pattern string, paths ...string) []string {
 func TestEachCitedPageIsInThePackage(t *testing.T) {
 	files := fixture.Must(collect(os.DirFS(fixture.Root(t))))(t)
 	var pages []string
-	for _, call := range grep(t, `manual\.Cite\([^)]*\)`, "*.go", ":!*_test.go", ":!node/tools/shared/reference") {
-		pages = append(pages, "docs/"+strings.Trim(strings.TrimPrefix(call, "manual.Cite"), `(")`))
+	for _, call := range grep(t, `docref\.Cite\([^)]*\)`, "*.go", ":!*_test.go", ":!node/tools/shared/reference") {
+		pages = append(pages, "docs/"+strings.Trim(strings.TrimPrefix(call, "docref.Cite"), `(")`))
 	}
 	for _, link := range grep(t, `\]\([A-Za-z_/]+\.md`, "node/tools/shared/reference/keys.txt") {
 		pages = append(pages, "docs/"+strings.TrimPrefix(link, "]("))

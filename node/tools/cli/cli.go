@@ -14,7 +14,7 @@ import (
 
 	evidence "concordat/node/attest"
 	"concordat/node/attest/platform"
-	"concordat/node/host/manual"
+	"concordat/node/host/docref"
 	"concordat/node/serve/endpoints/native"
 	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/backup"
@@ -161,7 +161,7 @@ func (a *app) rootCmd() *cobra.Command {
 		"To try it on this machine, start with `" + program + " dev`.\n" +
 		"For a real service, each organisation makes its keys with `init member`. One founds the service with `init service`,\n" +
 		"and the others `join` it. Each runs its node with `up`.\n" +
-		"For the steps, see " + manual.Cite("DEPLOY.md") + "."
+		"For the steps, see " + docref.Cite("DEPLOY.md") + "."
 	if a.program.App != nil {
 		long += "\n\nThe nodes of this executable serve the application " + program +
 			", which is compiled in; everything else is concordat's."

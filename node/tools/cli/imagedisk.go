@@ -12,8 +12,8 @@ import (
 
 	"concordat/ledger/base/escape"
 	"concordat/node/host/config"
+	"concordat/node/host/docref"
 	"concordat/node/host/machine"
-	"concordat/node/host/manual"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/enclave/vm"
 )
@@ -188,7 +188,7 @@ func (r *imageDiskResult) writeScript(w io.Writer) {
 	fmt.Fprintf(w, "# wrote %s, with %d MiB, for a machine at %s\n", r.File, r.Size>>20,
 		r.Network.Address.Addr())
 	fmt.Fprintln(w, "# Save these lines, and run them in this folder with `sh -e`.")
-	fmt.Fprintf(w, "# See %s.\n", manual.Cite("CLOUDS.md"))
+	fmt.Fprintf(w, "# See %s.\n", docref.Cite("CLOUDS.md"))
 	for _, step := range r.Steps {
 		fmt.Fprintf(w, "\n# %s\n", step.Purpose)
 		for _, command := range step.Commands {

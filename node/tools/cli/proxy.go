@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/node/client"
-	"concordat/node/host/manual"
+	"concordat/node/host/docref"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/proxy"
 )
@@ -36,7 +36,7 @@ func (a *app) proxyCmd() *cobra.Command {
 			"the status 424: repeat such a request only with the Idempotency-Key of that response.\n\n" +
 			"Whoever reaches the proxy calls as its caller. So it listens on loopback or a Unix socket, and elsewhere only with TLS\n" +
 			"and client certificates. It reads certificates, keys and the pin again when their files change.\n" +
-			"For more, see " + manual.Cite("PROXY.md") + ".",
+			"For more, see " + docref.Cite("PROXY.md") + ".",
 		Example: "  concordat proxy --as user0\n" +
 			"  concordat proxy --url https://a.example:8000 --pin service.pin.json --cert user_cert.pem --key user_privk.pem --proofs proofs",
 		Args: exactArgs(0, "no arguments"),

@@ -29,7 +29,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
 	"concordat/ledger/store"
-	"concordat/node/host/manual"
+	"concordat/node/host/docref"
 )
 
 // Bounds. While the ledger is read, one batch of it is in memory too.
@@ -77,7 +77,7 @@ type Config struct {
 }
 
 // ErrNotWatched is the error for a map that no application declared.
-var ErrNotWatched = errors.New("the map is not indexed: declare it, see " + manual.Cite("APPS.md"))
+var ErrNotWatched = errors.New("the map is not indexed: declare it, see " + docref.Cite("APPS.md"))
 
 // Index is safe for concurrent use.
 //

@@ -18,7 +18,7 @@ import (
 	"concordat/ledger/keyring"
 	"concordat/node/client"
 	"concordat/node/host/config"
-	"concordat/node/host/manual"
+	"concordat/node/host/docref"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/recover/backup"
@@ -452,7 +452,7 @@ func (c *verifyReport) writeText(w io.Writer) {
 	if c.Folder != "" && c.Recoverable != "" {
 		fmt.Fprintf(w,
 			"restored to %s: audit its folder ledger with `concordat ledger verify`, or recover the service from it by following %s\n",
-			c.Folder, manual.Cite("RECOVER.md#recover-by-hand"))
+			c.Folder, docref.Cite("RECOVER.md#recover-by-hand"))
 	}
 }
 

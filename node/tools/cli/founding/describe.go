@@ -14,7 +14,7 @@ import (
 	"concordat/governance/snpfloor"
 	"concordat/ledger/base/escape"
 	"concordat/node/attest/platform"
-	"concordat/node/host/manual"
+	"concordat/node/host/docref"
 	"concordat/node/tools/govern/founding"
 )
 
@@ -41,7 +41,7 @@ func nodeCommands(code *founding.Code) string {
 	case platform.AzureSNP:
 		lines = []string{
 			"concordat image disk data.vhd --for azure --ntp SERVER > create.sh  # only once",
-			"sh -e create.sh  # with the variables from " + manual.Cite("CLOUDS.md"),
+			"sh -e create.sh  # with the variables from " + docref.Cite("CLOUDS.md"),
 		}
 	default:
 		lines = []string{processCommand}

@@ -23,7 +23,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/node/attest/platform"
 	"concordat/node/host/config"
-	"concordat/node/host/manual"
+	"concordat/node/host/docref"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/up"
 	"concordat/node/tools/follow"
@@ -38,7 +38,7 @@ func Command(base *cmdutil.App) *cobra.Command {
 	a := app{base}
 	return cmdutil.Group(cobra.Command{
 		Use: "kubernetes", Short: "Run your organisation's node, follower and backup in a cluster",
-		Long:    "For the steps, see " + manual.Cite("KUBERNETES.md") + ".",
+		Long:    "For the steps, see " + docref.Cite("KUBERNETES.md") + ".",
 		Example: "  concordat kubernetes export --namespace ledger",
 	}, a.exportCmd(), a.prepareCmd())
 }

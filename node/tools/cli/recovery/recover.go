@@ -5,7 +5,7 @@ package recovery
 import (
 	"github.com/spf13/cobra"
 
-	"concordat/node/host/manual"
+	"concordat/node/host/docref"
 	"concordat/node/tools/cli/cmdutil"
 )
 
@@ -19,7 +19,7 @@ func Command(base *cmdutil.App) *cobra.Command {
 		Use: "recover", Short: "Recover a service that lost its quorum",
 		Long: "A service that lost most of its nodes comes back from one copy of its ledger and the recovery shares of its members.\n" +
 			"One organisation runs `recover start`, and each member `recover approve`.\n" +
-			"For the steps, see " + manual.Cite("RECOVER.md") + ".",
+			"For the steps, see " + docref.Cite("RECOVER.md") + ".",
 		Example: "  concordat recover plan node0 node1 node2 --service-cert service_cert.pem\n" +
 			"  concordat recover rehearse backup --service-cert service_cert.pem\n" +
 			"  concordat recover approve\n" +

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"concordat/node/host/config"
-	"concordat/node/host/manual"
+	"concordat/node/host/docref"
 )
 
 // descriptions has a line "key | class | default | meaning" for each key with an effect. The
@@ -175,7 +175,7 @@ func WriteKeys(w io.Writer) {
 		} else if k.Default != "" {
 			heading += " (default: " + k.Default + ")"
 		}
-		meaning := link.ReplaceAllString(k.Meaning, "$1 ["+manual.Cite("$2")+"]")
+		meaning := link.ReplaceAllString(k.Meaning, "$1 ["+docref.Cite("$2")+"]")
 		fmt.Fprintf(w, "%s\n    %s.\n", heading, meaning)
 		if k.Affects != "node" {
 			fmt.Fprintf(w, "    It affects the %s.\n", k.Affects)

@@ -1,5 +1,5 @@
-// Package manual is how messages and help cite the manual, which the packages install.
-package manual
+// Package docref is how messages and help cite the manual, which the packages install.
+package docref
 
 // Cite returns the words that lead a reader to a page of the folder docs, such as "RECOVER.md". The
 // name must be a literal: a test looks for each such page in the packages.
