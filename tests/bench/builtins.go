@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"concordat/node/tools/audit/issuer"
-	"concordat/tests/bench/app"
-	"concordat/tests/bench/machine"
+	"concordat/tests/bench/benchapp"
+	"concordat/tests/bench/hardware"
 )
 
 // ledgerPageEntries is the size of a page of the built-in ledger.
@@ -28,7 +28,7 @@ func (r sectionRun) printBuiltins(w io.Writer) error {
 
 // measureBuiltins compares with the logging sample in Go, which has a service of its own.
 func (r sectionRun) measureBuiltins() (list []*costRatio, err error) {
-	logging, err := startService(serviceOptions{nodes: 1, program: app.Logging})
+	logging, err := startService(serviceOptions{nodes: 1, program: benchapp.Logging})
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +54,7 @@ func (r sectionRun) measureBuiltins() (list []*costRatio, err error) {
 			continue
 		}
 		s, err := startService(serviceOptions{
-			nodes: 1, program: app.Builtins, builtin: row.builtin,
+			nodes: 1, program: benchapp.Builtins, builtin: row.builtin,
 		})
 		if err != nil {
 			return list, err
@@ -211,11 +211,11 @@ func measureSignatureCheck(length time.Duration) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	before, checks := machine.CPU(os.Getpid()), 0
+	before, checks := hardware.CPU(os.Getpid()), 0
 	for end := time.Now().Add(length); checks == 0 || time.Now().Before(end); checks++ {
 		if !ecdsa.VerifyASN1(&key.PublicKey, digest[:], signature) {
 			return 0, errors.New("a good signature was refused")
 		}
 	}
-	return microsecondsEach(machine.CPU(os.Getpid())-before, checks), nil
+	return microsecondsEach(hardware.CPU(os.Getpid())-before, checks), nil
 }

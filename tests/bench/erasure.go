@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"concordat/node/tools/develop/load"
-	"concordat/tests/bench/machine"
+	"concordat/tests/bench/hardware"
 	"concordat/tests/bench/page"
 )
 
@@ -129,7 +129,7 @@ func (e *erasureRun) printTail(w io.Writer) error {
 	}
 	page.Head(w, "other requests", "µs", "÷ µs", "ratio")
 	for _, g := range rows {
-		page.Row(w, g.name, machine.Median(g.cost[1]), machine.Median(g.cost[0]),
+		page.Row(w, g.name, hardware.Median(g.cost[1]), hardware.Median(g.cost[0]),
 			page.Spread(g.ratios))
 	}
 	return nil

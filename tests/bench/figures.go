@@ -14,7 +14,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/tools/develop/load"
 	"concordat/node/tools/develop/sandbox"
-	"concordat/tests/bench/machine"
+	"concordat/tests/bench/hardware"
 	"concordat/tests/bench/peers"
 )
 
@@ -28,9 +28,9 @@ func measureBackupCPU(shape peers.Shape) func(*benchService) (measureFunc, error
 				return 0, err
 			}
 			defer c.closeAll()
-			all, first := s.totalCPU(), machine.CPU(s.nodes[0].pid)
+			all, first := s.totalCPU(), hardware.CPU(s.nodes[0].pid)
 			_, err = c.runClosedLoop(length)
-			all, first = s.totalCPU()-all, machine.CPU(s.nodes[0].pid)-first
+			all, first = s.totalCPU()-all, hardware.CPU(s.nodes[0].pid)-first
 			return (all - first).Seconds() / float64(len(s.nodes)-1) / first.Seconds(), err
 		}, nil
 	}
@@ -143,7 +143,7 @@ func (s *benchService) joinAndRemoveNode() (took time.Duration, peak int64, err 
 	if err := s.WaitPartOfNetwork(ctx, n); err != nil {
 		return 0, 0, err
 	}
-	took, peak = time.Since(started), machine.PeakMemory(n.PID())
+	took, peak = time.Since(started), hardware.PeakMemory(n.PID())
 	if err := s.Pass(ctx, sandbox.Action{
 		Name: "remove_node", Args: map[string]any{"node_id": n.ID},
 	}); err != nil {
@@ -211,12 +211,12 @@ func measureSnapshotMemory(s *benchService) (measureFunc, error) {
 	_, err := n.takeSnapshot()
 	return func(time.Duration) (float64, error) {
 		time.Sleep(2 * time.Second) // until the garbage is freed
-		before := machine.ResidentMemory(n.pid)
-		if err := machine.ResetPeak(n.pid); err != nil {
+		before := hardware.ResidentMemory(n.pid)
+		if err := hardware.ResetPeak(n.pid); err != nil {
 			return 0, err
 		}
 		size, err := n.takeSnapshot()
-		growth := max(machine.PeakMemory(n.pid)-before, minSnapshotGrowth)
+		growth := max(hardware.PeakMemory(n.pid)-before, minSnapshotGrowth)
 		return float64(growth) / float64(size), err
 	}, err
 }
@@ -287,7 +287,7 @@ func measureOpenLoop(header string, share int) func(*benchService) (measureFunc,
 // time.
 func measureCommitOverhead(s *benchService) (measureFunc, error) {
 	return func(length time.Duration) (float64, error) {
-		least, err := machine.Calibrate()
+		least, err := hardware.Calibrate()
 		if err != nil {
 			return 0, err
 		}
@@ -317,7 +317,7 @@ func measureIdleCPU(s *benchService) (measureFunc, error) {
 func measureConnectionMemory(s *benchService) (measureFunc, error) {
 	return func(time.Duration) (float64, error) {
 		const connections = 500
-		before := machine.ResidentMemory(s.nodes[0].pid)
+		before := hardware.ResidentMemory(s.nodes[0].pid)
 		c, err := s.connectCallers(benchRow{
 			request: readRequests(""), shapes: peers.Connections(connections),
 		})
@@ -326,7 +326,7 @@ func measureConnectionMemory(s *benchService) (measureFunc, error) {
 		}
 		defer c.closeAll()
 		_, err = c.runClosedLoop(time.Millisecond)
-		return float64(machine.ResidentMemory(s.nodes[0].pid)-before) / connections / 1024, err
+		return float64(hardware.ResidentMemory(s.nodes[0].pid)-before) / connections / 1024, err
 	}, nil
 }
 
@@ -355,7 +355,7 @@ func measureLedgerPerWrite(s *benchService) (measureFunc, error) {
 // write's CPU.
 func measureMetricsOverhead(s *benchService) (measureFunc, error) {
 	return func(length time.Duration) (float64, error) {
-		least, err := machine.Calibrate()
+		least, err := hardware.Calibrate()
 		if err != nil {
 			return 0, err
 		}

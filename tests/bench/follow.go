@@ -17,7 +17,7 @@ import (
 	"concordat/ledger"
 	"concordat/node/tools/develop/load"
 	"concordat/node/tools/develop/sandbox"
-	"concordat/tests/bench/machine"
+	"concordat/tests/bench/hardware"
 	"concordat/tests/bench/page"
 	"concordat/tests/bench/peers"
 )
@@ -106,9 +106,9 @@ func enableLedgerServing(config map[string]any) { sandbox.ServeFiles(0, config) 
 // writeRound writes for a while. It returns the answered writes, and the CPU time of a process.
 func (f *followBench) writeRound(pid int, rate float64, length time.Duration) (load.Sample,
 	time.Duration, error) {
-	before := machine.CPU(pid)
+	before := hardware.CPU(pid)
 	sample, err := load.OpenLoop(f.writers.callers, rate, length)
-	return sample, machine.CPU(pid) - before, err
+	return sample, hardware.CPU(pid) - before, err
 }
 
 // cpuPerWrite returns the µs of CPU for each write of a round.
@@ -186,7 +186,7 @@ func (f *followBench) measureFollower(pid int, feed *feedTimer) error {
 	}
 	page.Row(f.out, "new writes a second", page.Spread(rates))
 	page.Row(f.out, "its CPU for each, µs", page.Spread(costs))
-	page.Row(f.out, "its peak memory, MB", float64(machine.PeakMemory(pid))/1e6)
+	page.Row(f.out, "its peak memory, MB", float64(hardware.PeakMemory(pid))/1e6)
 	page.Head(f.out, "from the signature to the consumer", "writes", "p50 ms", "p99 ms", "longest, ms")
 	fmt.Fprint(f.out, &early)
 	if err := f.printFeedLatency(f.out, feed, "under load"); err != nil {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"concordat/js-apps/runtime"
-	"concordat/tests/bench/machine"
+	"concordat/tests/bench/hardware"
 	"concordat/tests/revision"
 )
 
@@ -186,7 +186,7 @@ func (d *comparison) recordRound(cost [2]float64) {
 // rounds. On a busy machine the median alone is sometimes wrong by more than the limit.
 func (d *comparison) isRegression() bool {
 	sorted := slices.Sorted(slices.Values(d.ratios))
-	return machine.Median(d.ratios) > cmp.Or(d.maxRatio, maxCPURatio) && sorted[len(sorted)/4] > 1
+	return hardware.Median(d.ratios) > cmp.Or(d.maxRatio, maxCPURatio) && sorted[len(sorted)/4] > 1
 }
 
 // reportRegressions writes the table, and fails when a cost has grown too much.
@@ -195,9 +195,9 @@ func reportRegressions(w io.Writer, base string, list []*comparison) error {
 		"\nThis working copy beside %s, medians:\n\n| path | before | now | unit | now ÷ before (least–most) |\n|---|---|---|---|---|\n", base)
 	var regressions []error
 	for _, d := range list {
-		ratio := machine.Median(d.ratios)
+		ratio := hardware.Median(d.ratios)
 		fmt.Fprintf(w, "| %s | %.4g | %.4g | %s | %.2f (%.2f–%.2f) |\n", d.name,
-			machine.Median(d.cost[0]), machine.Median(d.cost[1]), cmp.Or(d.unit, unitCPU), ratio,
+			hardware.Median(d.cost[0]), hardware.Median(d.cost[1]), cmp.Or(d.unit, unitCPU), ratio,
 			slices.Min(d.ratios), slices.Max(d.ratios))
 		if d.isRegression() {
 			regressions = append(regressions, fmt.Errorf("%s costs %.0f %% more than in %s", d.name,

@@ -7,8 +7,8 @@ import (
 	"os"
 	"time"
 
-	"concordat/tests/bench/app"
-	"concordat/tests/bench/machine"
+	"concordat/tests/bench/benchapp"
+	"concordat/tests/bench/hardware"
 	"concordat/tests/bench/page"
 )
 
@@ -168,7 +168,7 @@ func (s *growthStage) measureCosts(pair [2]*benchService, rounds int, length tim
 		}, rounds, length); err != nil {
 			return err
 		}
-		*x.ratio = machine.Median(d.ratios)
+		*x.ratio = hardware.Median(d.ratios)
 	}
 	after, err := pair[1].fetchRuntimeStats("")
 	if worked := after.Worked - before.Worked; worked > 0 { // there was a collection
@@ -178,7 +178,7 @@ func (s *growthStage) measureCosts(pair [2]*benchService, rounds int, length tim
 }
 
 // fetchRuntimeStats returns figures of the first node's Go runtime.
-func (s *benchService) fetchRuntimeStats(query string) (m app.Memory, err error) {
+func (s *benchService) fetchRuntimeStats(query string) (m benchapp.Memory, err error) {
 	a, err := s.nodes[0].requestOnce(getRequest("/app/bench-memory" + query))
 	if err != nil {
 		return m, err
@@ -193,7 +193,7 @@ func (s *growthStage) measureMemory(large *benchService, before growthStage) err
 	if before.Keys > 0 && s.Keys > before.Keys {
 		s.KeyHeap = 1e6 * (s.Heap - before.Heap) / float64(s.Keys-before.Keys)
 	}
-	s.Resident = float64(machine.ResidentMemory(large.nodes[0].pid)) / 1e6
+	s.Resident = float64(hardware.ResidentMemory(large.nodes[0].pid)) / 1e6
 	fmt.Fprintf(os.Stderr, "%d transactions, %d keys: live heap %.0f MB, %.0f MB of memory\n",
 		s.Transactions, s.Keys, s.Heap, s.Resident)
 	return err

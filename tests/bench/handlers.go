@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"concordat/node/tools/develop/load"
-	"concordat/tests/bench/machine"
+	"concordat/tests/bench/hardware"
 )
 
 // handlerNames are the modules in js/handlers.
@@ -109,7 +109,7 @@ func (g *costRatio) recordMean(parts []*costRatio) {
 	mean := func(rounds func(*costRatio) []float64) []float64 {
 		var sum float64
 		for _, p := range parts {
-			sum += math.Log(machine.Median(rounds(p)))
+			sum += math.Log(hardware.Median(rounds(p)))
 		}
 		return []float64{math.Exp(sum / float64(len(parts)))}
 	}

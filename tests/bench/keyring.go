@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"concordat/tests/bench/machine"
+	"concordat/tests/bench/hardware"
 	"concordat/tests/bench/page"
 )
 
@@ -65,7 +65,7 @@ func (e *erasureRun) printKeyringRow(w io.Writer) error {
 	after, errAfter := ledgerBytes(node.ledgerDir)
 	size, errSize := ledgerBytes(filepath.Join(node.ledgerDir, "..", "keyring"))
 	page.Row(w, page.Count(e.subjects), page.Count(e.erased-1), float64(size)/1e6,
-		float64(machine.PeakMemory(node.pid)>>20), float64(cpu.Milliseconds()),
+		float64(hardware.PeakMemory(node.pid)>>20), float64(cpu.Milliseconds()),
 		float64(after-before))
 	return errors.Join(errBefore, errErase, errFile, errAfter, errSize)
 }

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"concordat/node/tools/develop/load"
-	"concordat/tests/bench/app"
-	"concordat/tests/bench/machine"
+	"concordat/tests/bench/benchapp"
+	"concordat/tests/bench/hardware"
 	"concordat/tests/bench/page"
 )
 
@@ -18,7 +18,7 @@ import (
 // It fails if a list is incomplete, or is Loading without saying how far the index is.
 func (r sectionRun) printLists(w io.Writer) (err error) {
 	s, err := startService(serviceOptions{
-		nodes: 1, program: app.Builtins, builtin: "ledger",
+		nodes: 1, program: benchapp.Builtins, builtin: "ledger",
 		adjust: func(config map[string]any) { delete(config, "snapshots") }, // the defaults
 	})
 	if err != nil {
@@ -45,7 +45,7 @@ func (r sectionRun) printLists(w io.Writer) (err error) {
 		{"the newest entry, which needs the whole index", "?collectionId=newest", 1},
 		{"all entries, once the index is complete", "", entries},
 	} {
-		started, before := time.Now(), machine.CPU(joined.pid)
+		started, before := time.Now(), hardware.CPU(joined.pid)
 		got, err := joined.followList("/app/transactions" + list.query)
 		if err != nil {
 			return err
@@ -54,11 +54,11 @@ func (r sectionRun) printLists(w io.Writer) (err error) {
 			return fmt.Errorf("%s: the list has %d, want %d", list.name, got.entries, list.entries)
 		}
 		page.Row(w, list.name, time.Since(started).Seconds(),
-			(machine.CPU(joined.pid) - before).Seconds(), got.responses, got.loading,
+			(hardware.CPU(joined.pid) - before).Seconds(), got.responses, got.loading,
 			got.slowest.Seconds())
 	}
 	fmt.Fprintf(w, "\nThe ledger had %s entries. The node joined in %.1f s, and had at most %d MiB resident.\n",
-		page.Count(entries), joinTime.Seconds(), machine.PeakMemory(joined.pid)>>20)
+		page.Count(entries), joinTime.Seconds(), hardware.PeakMemory(joined.pid)>>20)
 	return nil
 }
 
@@ -93,7 +93,7 @@ func (s *benchService) appendEntries(least int) (written int, err error) {
 
 // joinWithBuiltins adds a node, and waits until it is part of the network.
 func (s *benchService) joinWithBuiltins() (*serverProcess, error) {
-	defer selectProgram(app.Builtins)()
+	defer selectProgram(benchapp.Builtins)()
 	ctx, cancel := context.WithTimeout(context.Background(), joinTimeout)
 	defer cancel()
 	n, err := s.Join(ctx)

@@ -24,8 +24,8 @@ import (
 	"time"
 
 	"concordat/node/tools/cli"
-	"concordat/tests/bench/app"
-	"concordat/tests/bench/machine"
+	"concordat/tests/bench/benchapp"
+	"concordat/tests/bench/hardware"
 	"concordat/tests/bench/peers"
 )
 
@@ -49,7 +49,7 @@ func main() {
 	child := flag.String("child", "", "internal: measure this section")
 	flag.Parse()
 	if *profile != "" {
-		os.Setenv(app.ProfileVariable, *profile)
+		os.Setenv(benchapp.ProfileVariable, *profile)
 	}
 	if *file != "" {
 		r.plots = filepath.Join(filepath.Dir(*file), "plots")
@@ -79,7 +79,7 @@ func main() {
 // runIfChild does not return in a process that was started as a node or a follower.
 func runIfChild() {
 	if len(os.Args) == 4 && os.Args[1] == "node" && os.Args[2] == "--config" { // as in a sandbox
-		exitWithError(app.Serve(os.Args[3]))
+		exitWithError(benchapp.Serve(os.Args[3]))
 	}
 	if len(os.Args) > 1 && os.Args[1] == "follow" {
 		os.Exit(cli.Main(os.Args[1:], cli.Stdio{Out: os.Stdout, Err: os.Stderr}, os.Getenv))
@@ -140,7 +140,7 @@ func (r sectionRun) printSurvey(others []peers.Peer, scenarios []scenario,
 			list = append(list, p.asPeer())
 		}
 	}
-	fmt.Println(machine.Describe())
+	fmt.Println(hardware.Describe())
 	report, err := r.runPeers(list, 0)
 	if report != nil {
 		report.Print(os.Stdout)

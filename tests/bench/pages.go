@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"concordat/node/tools/develop/load"
-	"concordat/tests/bench/app"
+	"concordat/tests/bench/benchapp"
 	"concordat/tests/bench/page"
 )
 
@@ -23,7 +23,7 @@ const (
 var pageLanguages = []struct{ name, path string }{{"JavaScript", "/app/js"}, {"Go", "/app/go"}}
 
 func pageRowName(language string, rows int) string {
-	return fmt.Sprintf("page of %d ÷ one row: %s at %s rows", app.PageRows, language, page.Count(rows))
+	return fmt.Sprintf("page of %d ÷ one row: %s at %s rows", benchapp.PageRows, language, page.Count(rows))
 }
 
 // measurePages compares a page with one row, in a table that grows.
@@ -61,7 +61,7 @@ func (r sectionRun) comparePage(g *costRatio, s *benchService, path string, rows
 	}
 	defer writer.conn.Close()
 	var measure [2]measureFunc
-	for i, read := range []rowsRead{{path + "/row/", 1, 0}, {path + "/page/", app.PageRows, app.PageRows}} {
+	for i, read := range []rowsRead{{path + "/row/", 1, 0}, {path + "/page/", benchapp.PageRows, benchapp.PageRows}} {
 		readers, err := s.connectCallers(benchRow{shapes: r.shapes, dial: read.dialer(rows)})
 		if g.err = err; err != nil {
 			return
@@ -124,7 +124,7 @@ func (read rowsRead) dialer(rows int) func(*serverProcess, benchRow, int) (load.
 	return func(c *serverProcess, _ benchRow, n int) (load.Caller, error) {
 		want := []byte(`{"rows":[` + values + `],"last":"`)
 		common := len(want)
-		k, err := c.requestDialer(scatteredRequests(rows-app.PageRows, func(key int) []byte {
+		k, err := c.requestDialer(scatteredRequests(rows-benchapp.PageRows, func(key int) []byte {
 			want = append(append(want[:common], rowKey(key+read.advance)...), `"}`...)
 			return getRequest(read.path + rowKey(key))
 		}))(n)

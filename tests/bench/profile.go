@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"concordat/tests/bench/app"
+	"concordat/tests/bench/benchapp"
 	"concordat/tests/bench/page"
 )
 
@@ -60,8 +60,8 @@ func profileNodes() (file string, remove func(), err error) {
 	if err != nil {
 		return "", nil, err
 	}
-	file = cmp.Or(os.Getenv(app.ProfileVariable), filepath.Join(dir, "cpu"))
-	return file, func() { os.RemoveAll(dir) }, os.Setenv(app.ProfileVariable, file)
+	file = cmp.Or(os.Getenv(benchapp.ProfileVariable), filepath.Join(dir, "cpu"))
+	return file, func() { os.RemoveAll(dir) }, os.Setenv(benchapp.ProfileVariable, file)
 }
 
 // readProfile returns pprof's summary of the samples that pass its filters.

@@ -7,7 +7,7 @@ import (
 
 	"concordat/node/client"
 	"concordat/node/tools/develop/load"
-	"concordat/tests/bench/machine"
+	"concordat/tests/bench/hardware"
 	"concordat/tests/bench/page"
 	"concordat/tests/sites"
 )
@@ -74,7 +74,7 @@ func (r sectionRun) printProxyMemory(w io.Writer, proxy *sites.Proxy) error {
 		if err != nil {
 			return err
 		}
-		mebibytes = append(mebibytes, float64(machine.ResidentMemory(proxy.PID()))/(1<<20))
+		mebibytes = append(mebibytes, float64(hardware.ResidentMemory(proxy.PID()))/(1<<20))
 	}
 	page.Head(w, "the proxy", "after a tenth of the calls", "after half", "after all", "ratio")
 	page.Row(w, proxyMemoryRow, mebibytes[0], mebibytes[4], mebibytes[9], mebibytes[9]/mebibytes[0])

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"concordat/node/tools/develop/load"
-	"concordat/tests/bench/machine"
+	"concordat/tests/bench/hardware"
 	"concordat/tests/bench/page"
 	"concordat/tests/bench/peers"
 	"concordat/tests/revision"
@@ -115,7 +115,7 @@ func printRatios(w io.Writer, list []*costRatio) error {
 			failed = append(failed, fmt.Errorf("%s: %w", g.name, g.err))
 			continue
 		}
-		page.Row(w, g.name, machine.Median(g.cost[1]), machine.Median(g.cost[0]),
+		page.Row(w, g.name, hardware.Median(g.cost[1]), hardware.Median(g.cost[0]),
 			page.Spread(g.ratios))
 	}
 	return errors.Join(failed...)

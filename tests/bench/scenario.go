@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"concordat/node/tools/develop/load"
-	"concordat/tests/bench/machine"
+	"concordat/tests/bench/hardware"
 	"concordat/tests/bench/peers"
 )
 
@@ -170,9 +170,9 @@ func (s *benchService) prepareRow(r benchRow) (f measureFunc, done func(), err e
 		return nil, nil, err
 	}
 	f = func(length time.Duration) (float64, error) {
-		before := machine.CPU(s.pids()...)
+		before := hardware.CPU(s.pids()...)
 		sample, err := c.runClosedLoop(length)
-		used := machine.CPU(s.pids()...) - before
+		used := hardware.CPU(s.pids()...) - before
 		switch r.unit {
 		case unitElapsed:
 			used = sample.Took

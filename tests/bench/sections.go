@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"concordat/node/tools/operate/nodeproc"
-	"concordat/tests/bench/machine"
+	"concordat/tests/bench/hardware"
 	"concordat/tests/bench/page"
 )
 
@@ -76,7 +76,7 @@ func selectSections(names string) (list []section, err error) {
 
 // printStamped writes the tables, and below them where and how they were measured.
 func (s section) printStamped(r sectionRun, w io.Writer) error {
-	run, rounds := machine.Describe(), ""
+	run, rounds := hardware.Describe(), ""
 	if s.rounds > 0 {
 		rounds = fmt.Sprintf(" %d rounds.", r.rounds)
 	}

@@ -19,14 +19,14 @@ import (
 	"concordat/ledger/receipt"
 	"concordat/node/tools/develop/load"
 	"concordat/node/tools/develop/sandbox"
-	"concordat/tests/bench/app"
-	"concordat/tests/bench/machine"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/bench/benchapp"
+	"concordat/tests/bench/hardware"
+	"concordat/tests/robustness/testcluster"
 )
 
 // benchService is a service whose nodes run this program.
 type benchService struct {
-	*cluster.Cluster
+	*testcluster.Cluster
 	dir       string
 	nodes     []*serverProcess
 	idleConns *callerPool // idle connections
@@ -89,13 +89,13 @@ func startService(x serviceOptions) (s *benchService, err error) {
 		defer selectProgram(x.program)()
 	}
 	if x.indexed {
-		os.Setenv(app.IndexVariable, "1")
-		defer os.Unsetenv(app.IndexVariable)
+		os.Setenv(benchapp.IndexVariable, "1")
+		defer os.Unsetenv(benchapp.IndexVariable)
 	}
 	if x.nodes == 1 {
 		election = singleElectionTimeout
 	}
-	s.Cluster, err = cluster.Start(context.Background(), cluster.Options{
+	s.Cluster, err = testcluster.Start(context.Background(), testcluster.Options{
 		Binary: x.binary, Dir: filepath.Join(s.dir, "ws"), App: folder, Nodes: x.nodes,
 		ElectionTimeout: election, Latency: x.latency, Builtin: x.builtin,
 		ChunkSize: "5MB", MaxBody: "64MB", Bare: true, Log: func(string, ...any) {},
@@ -123,8 +123,8 @@ func startService(x serviceOptions) (s *benchService, err error) {
 
 // selectProgram gives a value of app.ProgramVariable to the nodes that start until done is called.
 func selectProgram(program string) (done func()) {
-	os.Setenv(app.ProgramVariable, program)
-	return func() { os.Unsetenv(app.ProgramVariable) }
+	os.Setenv(benchapp.ProgramVariable, program)
+	return func() { os.Unsetenv(benchapp.ProgramVariable) }
 }
 
 // setMaxSessions lets a node have so many connections.
@@ -155,7 +155,7 @@ func (s *benchService) describeNode(n *sandbox.Node) (*serverProcess, error) {
 	user, err := tls.LoadX509KeyPair(s.File("user0_cert.pem"), s.File("user0_privk.pem"))
 	return &serverProcess{
 		pid: n.PID(), address: strings.TrimPrefix(n.URL, "https://"),
-		ledgerDir:   cluster.LedgerDir(n),
+		ledgerDir:   testcluster.LedgerDir(n),
 		serviceCert: ca, receiptCache: &receipt.Memory{},
 		tls: &tls.Config{
 			RootCAs: pool, MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{user},
@@ -404,4 +404,4 @@ func (s *benchService) seedValues() error {
 }
 
 // totalCPU returns the CPU time of all nodes.
-func (s *benchService) totalCPU() time.Duration { return machine.CPU(s.pids()...) }
+func (s *benchService) totalCPU() time.Duration { return hardware.CPU(s.pids()...) }

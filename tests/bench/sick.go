@@ -13,8 +13,8 @@ import (
 	"concordat/ledger/base/retry"
 	"concordat/tests/bench/page"
 	"concordat/tests/bench/peers"
-	"concordat/tests/robustness/cluster"
 	"concordat/tests/robustness/sick"
+	"concordat/tests/robustness/testcluster"
 	"concordat/tests/wan"
 )
 
@@ -74,10 +74,10 @@ func (r sectionRun) startConcordatOn(hosts sick.Hosts, dir string) (*patient, er
 	if err != nil {
 		return nil, err
 	}
-	c, err := cluster.Start(context.Background(), cluster.Options{
+	c, err := testcluster.Start(context.Background(), testcluster.Options{
 		Binary: program, Dir: filepath.Join(dir, "workspace"), Nodes: len(hosts), Hosts: hosts,
 		App: "tests/robustness/testdata/register", Bare: true, ChunkSize: "5MB",
-		ElectionTimeout: cluster.NodeElectionTimeout, Adjust: cluster.DefaultMessageTimeout,
+		ElectionTimeout: testcluster.NodeElectionTimeout, Adjust: testcluster.DefaultMessageTimeout,
 		Log: func(string, ...any) {},
 	})
 	if err != nil {
@@ -98,7 +98,7 @@ func (r sectionRun) startConcordatOn(hosts sick.Hosts, dir string) (*patient, er
 }
 
 func startEtcdOn(hosts sick.Hosts) (*patient, error) {
-	e, err := peers.StartEtcdOn(hosts, cluster.NodeElectionTimeout)
+	e, err := peers.StartEtcdOn(hosts, testcluster.NodeElectionTimeout)
 	if err != nil {
 		return nil, err
 	}
@@ -171,7 +171,7 @@ func (p *patient) awaitWell() (primary int, err error) {
 		cancel()
 		if err != nil {
 			since, lastErr = time.Now(), err
-		} else if time.Since(since) > cluster.NodeElectionTimeout {
+		} else if time.Since(since) > testcluster.NodeElectionTimeout {
 			return p.primary(ctx)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 	"concordat/ledger/answer"
 	"concordat/node/tools/develop/load"
-	"concordat/tests/bench/machine"
+	"concordat/tests/bench/hardware"
 	"concordat/tests/bench/page"
 	"concordat/tests/bench/peers"
 	"concordat/tests/revision"
@@ -196,12 +196,12 @@ func (r sectionRun) measureInvoiceCost(program, app string) (cells []any, err er
 		pids := [...]int{primary, backup, follower}
 		var used [len(pids)]time.Duration
 		for i, pid := range pids {
-			used[i] = -machine.CPU(pid)
+			used[i] = -hardware.CPU(pid)
 		}
 		_, err = threeBanks(s).WriteAll(invoices, storyConnections)
 		t, errStop := m.Stop()
 		for i, pid := range pids {
-			used[i] += machine.CPU(pid)
+			used[i] += hardware.CPU(pid)
 			cells = append(cells, microsecondsEach(used[i], invoices))
 		}
 		cells = append(cells, float64(used[2])/float64(used[1]),

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"concordat/tests/bench/machine"
+	"concordat/tests/bench/hardware"
 	"concordat/tests/bench/peers"
 	"concordat/tests/bench/plot"
 )
@@ -62,7 +62,7 @@ func systemsPrinter(nodes int, plotFile string) func(sectionRun, io.Writer) erro
 		if err := buildPeers(); err != nil {
 			return err
 		}
-		run := machine.Describe()
+		run := hardware.Describe()
 		report, err := r.runPeers(r.selectPeers(comparedSystems()), nodes)
 		if report != nil {
 			report.Print(w)

@@ -25,7 +25,7 @@ const (
 # Write it again with: go test ./tests/lint -run TestTrustedCodeIsListed -update
 `
 	nodeProgram    = "./node/cmd/concordat-node"
-	nodeOnlySample = "./tests/apps/loans/cmd/loans"
+	nodeOnlySample = "./tests/apps/goloans/cmd/loans"
 )
 
 // buildMode is a way to build a program.

@@ -20,8 +20,8 @@ import (
 	"concordat/node/attest/azure"
 	"concordat/node/attest/fetch"
 	"concordat/node/attest/platform"
-	"concordat/tests/device"
 	"concordat/tests/fixture"
+	"concordat/tests/simdevice"
 )
 
 // azureStartTPM starts an empty TPM, which ends with the test, and returns its socket.
@@ -36,7 +36,7 @@ func azureStartTPM(t *testing.T) string {
 	fixture.Check(t, swtpm.Start())
 	t.Cleanup(func() { _ = swtpm.Wait() }) // the context killed it
 	fixture.Eventually(t, "the TPM's socket", func() bool {
-		conn, err := device.DialTPM(socket)
+		conn, err := simdevice.DialTPM(socket)
 		return err == nil && conn.Close() == nil
 	})
 	return socket
@@ -45,17 +45,17 @@ func azureStartTPM(t *testing.T) string {
 func TestAzureEvidenceOfATPM(t *testing.T) {
 	socket := azureStartTPM(t)
 	withTPM := func(use func(transport.TPMCloser)) { // it serves one connection at a time
-		conn := fixture.Must(device.DialTPM(socket))(t)
+		conn := fixture.Must(simdevice.DialTPM(socket))(t)
 		defer conn.Close()
 		use(conn)
 	}
-	m := fixture.Must(device.StartAzure(""))(t)
+	m := fixture.Must(simdevice.StartAzure(""))(t)
 	o := platform.Options{
 		Devices: *m.Devices(), EndorsementsFile: fixture.Save(t, "endorsements", m.File()),
 		Fetch: &fetch.Fetcher{Now: time.Now}, Random: rand.Reader, Log: fixture.Quiet,
 	}
 	o.Devices.TPM = func() (azure.Device, error) {
-		conn, err := device.DialTPM(socket)
+		conn, err := simdevice.DialTPM(socket)
 		return azure.NewTPM(conn), err
 	}
 	verifyNextNode := func() (*attest.Claims, error) {
@@ -66,10 +66,10 @@ func TestAzureEvidenceOfATPM(t *testing.T) {
 
 	event := []byte("the initramfs")
 	withTPM(func(conn transport.TPMCloser) {
-		key := fixture.Must(device.CreateQuoteKey(conn))(t)
+		key := fixture.Must(simdevice.CreateQuoteKey(conn))(t)
 		report := fixture.Must(m.ParavisorReport(key))(t)
 		padded := append(report, make([]byte, 2000-len(report))...) // Azure pads it too
-		fixture.Check(t, device.StoreParavisorReport(conn, padded))
+		fixture.Check(t, simdevice.StoreParavisorReport(conn, padded))
 		fixture.Check(t, azure.NewTPM(conn).ExtendPCR9(event))
 	})
 	var zero [sha256.Size]byte

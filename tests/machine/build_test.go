@@ -88,7 +88,7 @@ func TestAnotherMemberBuildsTheSameBytes(t *testing.T) {
 
 	// The member's own folder kept lacks a file, as that of an earlier release does.
 	fixture.Check(t, os.Remove(fixture.Find(t, other, "dist/machine/kept/*-snp.fd")[0]))
-	buildOffline(t, other, "GIT_OPTIONAL_LOCKS=0", "FOR=snp", "APP=tests/apps/logging/cmd/logging",
+	buildOffline(t, other, "GIT_OPTIONAL_LOCKS=0", "FOR=snp", "APP=tests/apps/gologging/cmd/logging",
 		"KEPT=dist/machine/kept",
 		"AGAINST="+filepath.Join(first, image.ManifestFile)).Exits(cmdutil.ExitRefused).
 		Prints("input program is different", "measurement is different")

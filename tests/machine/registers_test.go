@@ -24,8 +24,8 @@ import (
 	first "concordat/node/host/machine"
 	"concordat/node/tools/enclave/image"
 	"concordat/node/tools/enclave/vm"
-	"concordat/tests/device"
 	"concordat/tests/fixture"
+	"concordat/tests/simdevice"
 )
 
 // bootAndQuote boots until the log has a text. bootDrive, unless "", replaces the image's disk.
@@ -36,7 +36,7 @@ func bootAndQuote(t *testing.T, m vm.Machine, bootDrive, text string) (*azure.Qu
 	vmStart(t, state, "swtpm", "socket", "--tpm2", "--tpmstate", "dir="+state,
 		"--ctrl", "type=unixio,path="+control)
 	fixture.Eventually(t, "the TPM listens", func() bool {
-		conn, err := device.DialTPM(control)
+		conn, err := simdevice.DialTPM(control)
 		return err == nil && conn.Close() == nil
 	})
 	m.CPUs, m.MemoryMiB, m.Isolated = 1, 1536, true
@@ -53,7 +53,7 @@ func bootAndQuote(t *testing.T, m vm.Machine, bootDrive, text string) (*azure.Qu
 
 	conn := bootTakeTPM(t, control)
 	defer conn.Close()
-	key := fixture.Must(device.CreateQuoteKey(conn))(t)
+	key := fixture.Must(simdevice.CreateQuoteKey(conn))(t)
 	quote := fixture.Must(azure.NewTPM(conn).Quote([]byte("a test")))(t)
 	fixture.Must(quote.Verify(key))(t)
 	return quote, qemu.String()

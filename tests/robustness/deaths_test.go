@@ -13,9 +13,9 @@ import (
 
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
-	"concordat/tests/robustness/history"
-	"concordat/tests/robustness/load"
+	"concordat/tests/robustness/oplog"
+	"concordat/tests/robustness/testcluster"
+	"concordat/tests/robustness/workload"
 	"concordat/tests/service"
 )
 
@@ -40,7 +40,7 @@ const (
 // deathDriver is a service whose dead nodes are replaced by the rule of its members.
 type deathDriver struct {
 	t *testing.T
-	c *cluster.Cluster
+	c *testcluster.Cluster
 	r *rand.Rand
 }
 
@@ -57,8 +57,8 @@ func TestDeaths(t *testing.T) {
 			"silent_seconds": silentSeconds, "settle_seconds": 1, "uses": maxReplacements,
 		},
 	}))
-	rec := history.NewRecorder()
-	l := &load.Clients{
+	rec := oplog.NewRecorder()
+	l := &workload.Clients{
 		Cluster: p.c, Recorder: rec, Seed: *firstSeed, Count: clients, Keys: registers,
 		Delay: clientDelay * max(1, *dying/time.Minute), // a history that can be checked
 	}
@@ -78,7 +78,7 @@ func TestDeaths(t *testing.T) {
 	stopped, used := rec.Now(), p.countReplacements(ctx)
 	auditor := p.c.Nodes()[0]
 	stopAndCheck(ctx, t, p.c, l, rec)
-	out := fixture.Must(exec.Command(binary, "ledger", "show", cluster.LedgerDir(auditor),
+	out := fixture.Must(exec.Command(binary, "ledger", "show", testcluster.LedgerDir(auditor),
 		"--governance", "--replay").Output())(t)
 	if strings.Count(string(out), "took the seat of") != used ||
 		strings.Contains(string(out), "DISCREPANCY") {
@@ -89,7 +89,7 @@ func TestDeaths(t *testing.T) {
 }
 
 // frequentSnapshots lets new nodes start from snapshots in a short run, too.
-func frequentSnapshots(o *cluster.Options) {
+func frequentSnapshots(o *testcluster.Options) {
 	o.Adjust = func(_ int, config map[string]any) {
 		config["snapshots"] = map[string]any{"tx_count": 500}
 	}

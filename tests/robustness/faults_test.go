@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"concordat/node/tools/develop/sandbox"
-	"concordat/tests/robustness/cluster"
-	"concordat/tests/robustness/load"
+	"concordat/tests/robustness/testcluster"
+	"concordat/tests/robustness/workload"
 )
 
 // fault is one kind of fault, including its end.
@@ -110,9 +110,9 @@ func choosePlan(i int, r *rand.Rand) faultPlan {
 // faultInjector causes faults in a service.
 type faultInjector struct {
 	t *testing.T
-	c *cluster.Cluster
+	c *testcluster.Cluster
 	r *rand.Rand
-	l *load.Clients
+	l *workload.Clients
 }
 
 // unit is the unit of times in this file.

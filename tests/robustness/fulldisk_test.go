@@ -19,10 +19,10 @@ import (
 	"concordat/node/storage/capacity"
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
 	"concordat/tests/robustness/disk"
-	"concordat/tests/robustness/history"
-	"concordat/tests/robustness/load"
+	"concordat/tests/robustness/oplog"
+	"concordat/tests/robustness/testcluster"
+	"concordat/tests/robustness/workload"
 )
 
 const (
@@ -40,11 +40,11 @@ const (
 type smallDiskTest struct {
 	t       *testing.T
 	reserve string // in the configuration; "" means the default
-	c       *cluster.Cluster
+	c       *testcluster.Cluster
 	disks   []*disk.Tmpfs
 	nodes   []*sandbox.Node
-	rec     *history.Recorder
-	load    *load.Clients
+	rec     *oplog.Recorder
+	load    *workload.Clients
 }
 
 // Fills the disks of all nodes under load. No node ends. When there is free space again the service
@@ -67,10 +67,10 @@ func runWithSmallDisks(t *testing.T, reserve string, happens func(*smallDiskTest
 	context.Context)) {
 	ctx, cancel := context.WithTimeout(context.Background(), runTimeout)
 	defer cancel()
-	s := &smallDiskTest{t: t, reserve: reserve, rec: history.NewRecorder()}
+	s := &smallDiskTest{t: t, reserve: reserve, rec: oplog.NewRecorder()}
 	s.c = startCluster(t, 3, s.useSmallDisks)
 	s.nodes = s.c.Nodes()
-	s.load = &load.Clients{
+	s.load = &workload.Clients{
 		Cluster: s.c, Recorder: s.rec, Seed: *firstSeed, Count: clients,
 		Keys: registers, Delay: clientDelay,
 	}
@@ -143,7 +143,7 @@ func runInNamespaces(t *testing.T) {
 }
 
 // useSmallDisks puts ledger and state of each node on a small disk.
-func (s *smallDiskTest) useSmallDisks(o *cluster.Options) {
+func (s *smallDiskTest) useSmallDisks(o *testcluster.Options) {
 	o.Adjust = func(node int, config map[string]any) {
 		dir := filepath.Join(o.Dir, fmt.Sprintf("sandbox_%d", node))
 		at := filepath.Join(dir, "disk")

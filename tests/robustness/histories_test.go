@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
-	"concordat/tests/robustness/history"
-	"concordat/tests/robustness/load"
+	"concordat/tests/robustness/oplog"
+	"concordat/tests/robustness/testcluster"
+	"concordat/tests/robustness/workload"
 	"concordat/tests/service"
 )
 
@@ -56,8 +56,8 @@ func runHistory(t *testing.T, seed uint64, p faultPlan) {
 	ctx, cancel := context.WithTimeout(context.Background(), runTimeout)
 	defer cancel()
 	c := startCluster(t, p.nodes, p.configure)
-	rec := history.NewRecorder()
-	l := &load.Clients{
+	rec := oplog.NewRecorder()
+	l := &workload.Clients{
 		Cluster: c, Recorder: rec, Seed: seed, Count: clients, Keys: registers, Delay: clientDelay,
 		Waiting: waiters,
 	}
@@ -82,7 +82,7 @@ func runHistory(t *testing.T, seed uint64, p faultPlan) {
 }
 
 // configure sets the application, and lets every third node redirect instead of forwarding.
-func (p faultPlan) configure(o *cluster.Options) {
+func (p faultPlan) configure(o *testcluster.Options) {
 	if p.app == builtinLedger {
 		o.App, o.Builtin = "", "ledger"
 	}
@@ -97,26 +97,26 @@ func (p faultPlan) configure(o *cluster.Options) {
 }
 
 // checkCoverage fails if a kind of operation was never answered, and so never checked.
-func checkCoverage(t *testing.T, h *history.History, app application) {
+func checkCoverage(t *testing.T, h *oplog.History, app application) {
 	t.Helper()
-	kinds := []history.Kind{history.Swap, history.ReadPlain, history.ReadRange}
+	kinds := []oplog.Kind{oplog.Swap, oplog.ReadPlain, oplog.ReadRange}
 	if app == builtinLedger {
-		kinds = []history.Kind{history.Tick, history.ReadList}
+		kinds = []oplog.Kind{oplog.Tick, oplog.ReadList}
 	}
-	for _, kind := range append(kinds, history.Write, history.ReadLatest, history.Refusal) {
-		answered := func(op history.Op) bool { return op.Kind == kind && op.Answer != 0 }
+	for _, kind := range append(kinds, oplog.Write, oplog.ReadLatest, oplog.Refusal) {
+		answered := func(op oplog.Op) bool { return op.Kind == kind && op.Answer != 0 }
 		if !slices.ContainsFunc(h.Ops, answered) {
 			t.Errorf("no %s was answered", kind)
 		}
 	}
-	if !slices.ContainsFunc(h.Ops, func(op history.Op) bool { return op.Replay != nil }) {
+	if !slices.ContainsFunc(h.Ops, func(op oplog.Op) bool { return op.Replay != nil }) {
 		t.Error("no write with a key was answered twice")
 	}
 }
 
 // stopAndCheck waits until all nodes agree, stops them, and checks the history and the ledgers.
-func stopAndCheck(ctx context.Context, t *testing.T, c *cluster.Cluster, l *load.Clients,
-	rec *history.Recorder) {
+func stopAndCheck(ctx context.Context, t *testing.T, c *testcluster.Cluster, l *workload.Clients,
+	rec *oplog.Recorder) {
 	t.Helper()
 	leader := fixture.Must(c.WaitHealthy(ctx))(t)
 	resolving, cancel := context.WithTimeout(ctx, resolveTimeout)
@@ -126,7 +126,7 @@ func stopAndCheck(ctx context.Context, t *testing.T, c *cluster.Cluster, l *load
 		t.Errorf("the outcome of %d transactions stays open", open)
 	}
 	fence := commitFence(ctx, t, c, l.Entries)
-	var entries []history.Change
+	var entries []oplog.Change
 	if l.Entries {
 		entries = fixture.Must(l.FetchEntries(ctx, leader))(t)
 	}
@@ -143,7 +143,7 @@ func stopAndCheck(ctx context.Context, t *testing.T, c *cluster.Cluster, l *load
 		fixture.NoError(t, h.Save(c.File("history.json")))
 	}
 	started := time.Now()
-	if err := history.Check(h, final, checkTimeout); err != nil {
+	if err := oplog.Check(h, final, checkTimeout); err != nil {
 		file := c.File("history.json")
 		t.Errorf("%v\nthe history is in %s (saving: %v)", err, file, h.Save(file))
 	}
@@ -153,10 +153,10 @@ func stopAndCheck(ctx context.Context, t *testing.T, c *cluster.Cluster, l *load
 // resolveTimeout bounds how long transactions may stay undecided after the last fault has ended.
 const resolveTimeout = 30 * time.Second
 
-func logSummary(t *testing.T, h *history.History, answers int, took time.Duration) {
+func logSummary(t *testing.T, h *oplog.History, answers int, took time.Duration) {
 	t.Helper()
-	count := map[history.Outcome]int{}
-	kinds := map[history.Kind]int{}
+	count := map[oplog.Outcome]int{}
+	kinds := map[oplog.Kind]int{}
 	for i := range h.Ops {
 		count[h.Ops[i].Outcome]++
 		if h.Ops[i].Answer != 0 {

@@ -12,9 +12,9 @@ import (
 	"concordat/ledger/receipt"
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
-	"concordat/tests/robustness/history"
-	"concordat/tests/robustness/load"
+	"concordat/tests/robustness/oplog"
+	"concordat/tests/robustness/testcluster"
+	"concordat/tests/robustness/workload"
 )
 
 // Kills the primary of a service under load, again and again, and replaces it by a new node with a
@@ -25,8 +25,8 @@ func TestLeadersKilledInARow(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(*rounds+2)*time.Minute)
 	defer cancel()
 	c := startCluster(t, 3)
-	rec := history.NewRecorder()
-	l := &load.Clients{
+	rec := oplog.NewRecorder()
+	l := &workload.Clients{
 		Cluster: c, Recorder: rec, Seed: *firstSeed, Count: clients, Keys: registers,
 		Delay: clientDelay,
 	}
@@ -58,7 +58,7 @@ func TestLeadersKilledInARow(t *testing.T) {
 // receiptSamples are receipts, by transaction.
 type receiptSamples struct {
 	t     *testing.T
-	c     *cluster.Cluster
+	c     *testcluster.Cluster
 	r     *rand.Rand
 	taken map[ledger.TxID][]byte
 	again [][]byte
@@ -68,7 +68,7 @@ type receiptSamples struct {
 const perRound = 5
 
 // collect fetches receipts of writes that were reported as committed since the last call.
-func (p *receiptSamples) collect(ctx context.Context, n *sandbox.Node, rec *history.Recorder) {
+func (p *receiptSamples) collect(ctx context.Context, n *sandbox.Node, rec *oplog.Recorder) {
 	p.t.Helper()
 	ids := rec.Committed()
 	for range perRound {

@@ -17,8 +17,8 @@ import (
 	"concordat/node/client"
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
-	"concordat/tests/robustness/history"
+	"concordat/tests/robustness/oplog"
+	"concordat/tests/robustness/testcluster"
 	"concordat/tests/service"
 )
 
@@ -28,7 +28,7 @@ const fenceTimeout = 30 * time.Second
 // commitFence writes once more, and waits until every node reports that write as committed. A node
 // that started from a snapshot must also have the files before it. Then all nodes have everything
 // that was committed before.
-func commitFence(ctx context.Context, t *testing.T, c *cluster.Cluster, entries bool) ledger.TxID {
+func commitFence(ctx context.Context, t *testing.T, c *testcluster.Cluster, entries bool) ledger.TxID {
 	t.Helper()
 	method, path := http.MethodPut, "/app/fence"
 	if entries {
@@ -83,18 +83,18 @@ func waitWholeLedger(t *testing.T, n *sandbox.Node) {
 // hasFirstChunk reports whether a node has the first file of the ledger. One that started from a
 // snapshot gets it together with all others.
 func hasFirstChunk(n *sandbox.Node) bool {
-	first, _ := filepath.Glob(filepath.Join(cluster.LedgerDir(n), "ledger_1-*"))
+	first, _ := filepath.Glob(filepath.Join(testcluster.LedgerDir(n), "ledger_1-*"))
 	return len(first) > 0
 }
 
 // compareLedgers checks that all nodes have the same bytes up to a transaction that all of them
 // committed, and returns these.
-func compareLedgers(t *testing.T, c *cluster.Cluster, nodes []*sandbox.Node,
-	fence ledger.TxID) *history.Ledger {
+func compareLedgers(t *testing.T, c *testcluster.Cluster, nodes []*sandbox.Node,
+	fence ledger.TxID) *oplog.Ledger {
 	t.Helper()
-	var first *history.Ledger
+	var first *oplog.Ledger
 	for _, n := range nodes {
-		l := fixture.Must(history.ReadLedger(cluster.LedgerDir(n)))(t, "node", n.Index)
+		l := fixture.Must(oplog.ReadLedger(testcluster.LedgerDir(n)))(t, "node", n.Index)
 		if !l.Has(fence) {
 			t.Fatalf("node %d reported %s committed; its ledger ends at seqno %d without it",
 				n.Index, fence, l.Last())
@@ -102,7 +102,7 @@ func compareLedgers(t *testing.T, c *cluster.Cluster, nodes []*sandbox.Node,
 		l.Truncate(fence.Seqno)
 		if first == nil {
 			first = l
-		} else if err := history.SamePrefix(first, l); err != nil {
+		} else if err := oplog.SamePrefix(first, l); err != nil {
 			t.Errorf("nodes %d and %d: %v", nodes[0].Index, n.Index, err)
 		}
 	}
@@ -111,13 +111,13 @@ func compareLedgers(t *testing.T, c *cluster.Cluster, nodes []*sandbox.Node,
 }
 
 // verifyLedgers runs the auditor's command on ledger directories.
-func verifyLedgers(t *testing.T, c *cluster.Cluster, nodes []*sandbox.Node) {
+func verifyLedgers(t *testing.T, c *testcluster.Cluster, nodes []*sandbox.Node) {
 	t.Helper()
 	for _, n := range nodes {
-		if entries, err := os.ReadDir(cluster.LedgerDir(n)); err != nil || len(entries) == 0 {
+		if entries, err := os.ReadDir(testcluster.LedgerDir(n)); err != nil || len(entries) == 0 {
 			continue // it did not get that far
 		}
-		out, err := exec.Command(binary, "ledger", "verify", cluster.LedgerDir(n),
+		out, err := exec.Command(binary, "ledger", "verify", testcluster.LedgerDir(n),
 			"--service-cert", c.File("service_cert.pem")).CombinedOutput()
 		if err != nil {
 			t.Errorf("node %d: %v\n%s", n.Index, err, strings.TrimSpace(string(out)))

@@ -13,8 +13,8 @@ import (
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/engine"
 	"concordat/tests/fixture/soak"
-	"concordat/tests/robustness/cluster"
 	"concordat/tests/robustness/disk"
+	"concordat/tests/robustness/testcluster"
 	"concordat/tests/service"
 	"concordat/tests/wan/wantest"
 )
@@ -27,7 +27,7 @@ var (
 	pauseTime = flag.Duration("pause", 0,
 		"how long a paused process stands still; 0 is two and a half election timeouts")
 	keepDir  = flag.String("keep", "", "keep all ledgers and logs in this folder")
-	election = flag.Duration("election", cluster.DefaultElectionTimeout,
+	election = flag.Duration("election", testcluster.DefaultElectionTimeout,
 		"election timeout of the nodes")
 	rounds = flag.Int("leaders", soak.Choose(3, 10), "how many leaders are killed in a row")
 	dying  = flag.Duration("deaths", 0,
@@ -77,10 +77,10 @@ func workspace(t *testing.T) string {
 
 // startCluster starts a service with the register app. The end of the test stops it, if the test
 // did not.
-func startCluster(t *testing.T, nodes int, change ...func(*cluster.Options)) *cluster.Cluster {
+func startCluster(t *testing.T, nodes int, change ...func(*testcluster.Options)) *testcluster.Cluster {
 	t.Helper()
 	started := time.Now()
-	o := cluster.Options{
+	o := testcluster.Options{
 		Binary: binary, Dir: workspace(t), App: filepath.Join(fixture.Root(t), service.Register),
 		Nodes: nodes, ElectionTimeout: *election,
 		Log: func(string, ...any) {},
@@ -89,7 +89,7 @@ func startCluster(t *testing.T, nodes int, change ...func(*cluster.Options)) *cl
 	for _, f := range change {
 		f(&o)
 	}
-	c := fixture.Must(cluster.Start(context.Background(), o))(t)
+	c := fixture.Must(testcluster.Start(context.Background(), o))(t)
 	t.Cleanup(func() {
 		_ = c.Stop()
 		if o.Sites != nil && nodes > 1 && o.Sites.Sent() == 0 {

@@ -16,10 +16,10 @@ import (
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/soak"
-	"concordat/tests/robustness/cluster"
-	"concordat/tests/robustness/history"
-	"concordat/tests/robustness/load"
+	"concordat/tests/robustness/oplog"
 	"concordat/tests/robustness/sick"
+	"concordat/tests/robustness/testcluster"
+	"concordat/tests/robustness/workload"
 	"concordat/tests/service"
 	"concordat/tests/wan/wantest"
 )
@@ -36,16 +36,16 @@ var leastSickTime = soak.Choose(0, time.Minute)
 
 // sickService is a service on hosts that can fall ill.
 type sickService struct {
-	*cluster.Cluster
+	*testcluster.Cluster
 	hosts sick.Hosts
-	users cluster.Users
+	users testcluster.Users
 }
 
 // TestSickNodes gives each fault to the primary and to a backup, all in one history.
 func TestSickNodes(t *testing.T) {
 	needBinary(t)
-	s, rec := startSickService(t), history.NewRecorder()
-	l := &load.Clients{
+	s, rec := startSickService(t), oplog.NewRecorder()
+	l := &workload.Clients{
 		Cluster: s.Cluster, Recorder: rec, Seed: *firstSeed, Count: clients / 2, Waiting: waiters,
 		Keys: registers, Delay: 20 * clientDelay,
 	}
@@ -72,7 +72,7 @@ func TestSickNodes(t *testing.T) {
 
 func startSickService(t *testing.T) *sickService {
 	s := &sickService{}
-	s.Cluster = startCluster(t, 3, func(o *cluster.Options) {
+	s.Cluster = startCluster(t, 3, func(o *testcluster.Options) {
 		if o.Sites == nil {
 			o.Sites, o.Link = wantest.Attached(t), sick.NearLink
 		}
@@ -83,7 +83,7 @@ func startSickService(t *testing.T) *sickService {
 		wantest.Check(t, err)
 		t.Cleanup(func() { fixture.NoError(t, hosts.Close()) })
 		s.hosts, o.Hosts, o.Bare, o.ChunkSize = hosts, hosts, true, "1MB"
-		o.ElectionTimeout, o.Adjust = cluster.NodeElectionTimeout, cluster.DefaultMessageTimeout
+		o.ElectionTimeout, o.Adjust = testcluster.NodeElectionTimeout, testcluster.DefaultMessageTimeout
 	})
 	s.users = fixture.Must(s.Users())(t)
 	t.Cleanup(s.users.Close)

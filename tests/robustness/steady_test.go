@@ -16,7 +16,7 @@ import (
 	"concordat/node/tools/operate/nodeproc"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/watchdog"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 )
 
 // The full load: small writes without a pause, and bursts of large ones. Those fill a slow link,
@@ -31,9 +31,9 @@ const (
 // TestHealthyNodesHoldNoElection: nodes that are only busy are not taken for sick.
 func TestHealthyNodesHoldNoElection(t *testing.T) {
 	needBinary(t)
-	c := startCluster(t, 3, func(o *cluster.Options) {
+	c := startCluster(t, 3, func(o *testcluster.Options) {
 		o.Bare, o.ChunkSize = true, "50MB"
-		o.ElectionTimeout, o.Adjust = cluster.NodeElectionTimeout, cluster.DefaultMessageTimeout
+		o.ElectionTimeout, o.Adjust = testcluster.NodeElectionTimeout, testcluster.DefaultMessageTimeout
 	})
 	primary := fixture.Must(c.WaitHealthy(t.Context()))(t)
 	before := fixture.Must(c.Network(t.Context(), primary))(t)
@@ -69,7 +69,7 @@ func (l *fullLoad) String() string {
 		l.small.Load(), l.large.Load(), l.failed.Load())
 }
 
-func startFullLoad(t *testing.T, users cluster.Users) *fullLoad {
+func startFullLoad(t *testing.T, users testcluster.Users) *fullLoad {
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	l := &fullLoad{stop: func() { cancel(); running.Wait(); users.Close() }}

@@ -11,11 +11,11 @@ import (
 	"concordat/node/client"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/engine"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 )
 
 // CheckEngines ends a test if a node of a cluster fails CheckEngine.
-func CheckEngines(t testing.TB, nodes *cluster.Cluster) {
+func CheckEngines(t testing.TB, nodes *testcluster.Cluster) {
 	t.Helper()
 	cert := fixture.File(t, nodes.File("service_cert.pem"))
 	for _, n := range nodes.Nodes() {

@@ -14,7 +14,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 )
 
 // Applications for Options.App.
@@ -24,7 +24,7 @@ const (
 )
 
 // Options are those of a cluster. Only Nodes is required. App may be relative to the repository.
-type Options = cluster.Options
+type Options = testcluster.Options
 
 // Action is one action of a proposal.
 type Action = sandbox.Action
@@ -35,7 +35,7 @@ type Args = map[string]any
 // Service is a running service. Its methods end the test on an error.
 type Service struct {
 	testing.TB
-	*cluster.Cluster
+	*testcluster.Cluster
 	stop func()
 	mu   *sync.Mutex // guards written
 	// written has the values of the register application.
@@ -67,7 +67,7 @@ func TryStart(t testing.TB, o Options) (*Service, error) {
 		o.App = filepath.Join(fixture.Root(t), o.App)
 	}
 	o.Bare, o.Log = true, t.Logf
-	c, err := cluster.Start(t.Context(), o)
+	c, err := testcluster.Start(t.Context(), o)
 	if err != nil {
 		return nil, err
 	}

@@ -12,7 +12,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 )
 
 // Put commits a value of the register application, and returns its transaction.
@@ -89,7 +89,7 @@ func CompareLedgerFiles(t testing.TB, nodes []*sandbox.Node) {
 	t.Helper()
 	first, shared := map[string][]byte{}, 0
 	for _, n := range nodes {
-		for _, path := range fixture.Find(t, cluster.LedgerDir(n), "*.committed") {
+		for _, path := range fixture.Find(t, testcluster.LedgerDir(n), "*.committed") {
 			b, name := fixture.File(t, path), filepath.Base(path)
 			if other, ok := first[name]; ok {
 				if shared++; !bytes.Equal(other, b) {

@@ -14,23 +14,23 @@ import (
 	"concordat/node/attest/azure"
 	"concordat/node/attest/pin"
 	"concordat/node/attest/snp"
-	"concordat/tests/device"
 	"concordat/tests/fixture"
 	"concordat/tests/processor"
+	"concordat/tests/simdevice"
 )
 
 var nodeKey = []byte("the key of a node")
 
 // scenario is a simulated machine, with changes to what it shows.
 type scenario struct {
-	*device.Azure
+	*simdevice.Azure
 	message func(*tpm2.TPMSAttest) // before it is signed
 	chain   func(*azure.Chain)     // after that
 }
 
 func newScenario(t testing.TB) *scenario {
 	return &scenario{
-		fixture.Must(device.StartAzure("image"))(t), func(*tpm2.TPMSAttest) {}, func(*azure.Chain) {},
+		fixture.Must(simdevice.StartAzure("image"))(t), func(*tpm2.TPMSAttest) {}, func(*azure.Chain) {},
 	}
 }
 

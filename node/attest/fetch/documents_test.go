@@ -9,8 +9,8 @@ import (
 
 	"concordat/node/attest/dcap"
 	"concordat/node/attest/fetch"
-	"concordat/tests/device"
 	"concordat/tests/fixture"
+	"concordat/tests/simdevice"
 )
 
 // TestDefaultPCCS: it has a self-made certificate, and a path in its address. It may name
@@ -19,7 +19,7 @@ func TestDefaultPCCS(t *testing.T) {
 	set := collateral(t)
 	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer := httptest.NewRecorder()
-		device.ServeCollateral(answer, r, set)
+		simdevice.ServeCollateral(answer, r, set)
 		for name, values := range answer.Header() {
 			w.Header()[strings.Replace(name, "Tcb-Info-", "Sgx-Tcb-Info-", 1)] = values
 		}

@@ -16,9 +16,9 @@ import (
 	"concordat/node/attest/pin"
 	"concordat/node/attest/snp"
 	"concordat/node/client"
-	"concordat/tests/device"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
+	"concordat/tests/simdevice"
 )
 
 // verifier is that of Example.
@@ -33,7 +33,7 @@ type fakeNode struct {
 }
 
 // startNode serves evidence about bound, which is the node's own key in a correct node.
-func startNode(t *testing.T, m *device.Machine, bound func(own []byte) []byte) *fakeNode {
+func startNode(t *testing.T, m *simdevice.Machine, bound func(own []byte) []byte) *fakeNode {
 	t.Helper()
 	own, valid := pki.Key(t), keys.ValidForDays(time.Now().Add(-time.Hour), 2)
 	service := pki.Service(t, valid)
@@ -74,7 +74,7 @@ func (n *fakeNode) sendPinned(t *testing.T, p *pin.Pin, v attest.Verifier) error
 }
 
 func TestNothingIsSentToANodeThatIsNotWhatWasPinned(t *testing.T) {
-	good, bad := device.New(t, "good code"), device.New(t, "other code")
+	good, bad := simdevice.New(t, "good code"), simdevice.New(t, "other code")
 	v := attest.Registry{attest.FormatSNP: &snp.Verifier{Now: time.Now, Roots: good.Roots()}}
 	n := startNode(t, good, ownKey)
 	var seen *attest.Claims

@@ -8,12 +8,12 @@ import (
 	"concordat/node/attest"
 	"concordat/node/attest/azure"
 	"concordat/node/attest/platform"
-	"concordat/tests/device"
 	"concordat/tests/fixture"
+	"concordat/tests/simdevice"
 )
 
 // optionsOn returns options for a simulated machine, with a file of its certificates.
-func optionsOn(t *testing.T, m *device.Machine, d *platform.Devices) platform.Options {
+func optionsOn(t *testing.T, m *simdevice.Machine, d *platform.Devices) platform.Options {
 	o := optionsFor(nil)
 	o.Devices, o.EndorsementsFile = *d, fixture.Save(t, "endorsements", m.File())
 	return o
@@ -21,7 +21,7 @@ func optionsOn(t *testing.T, m *device.Machine, d *platform.Devices) platform.Op
 
 func TestAzureMakesEvidenceOnce(t *testing.T) {
 	for _, kind := range []platform.Kind{"", platform.AzureSNP} {
-		m := fixture.Must(device.StartAzure("image"))(t)
+		m := fixture.Must(simdevice.StartAzure("image"))(t)
 		listed, o := m.HostData(), optionsOn(t, m.Machine, m.Devices())
 		o.Kind = kind
 		p := mustOpen(t, o)
@@ -40,7 +40,7 @@ func TestAzureMakesEvidenceOnce(t *testing.T) {
 }
 
 func TestAzureWithoutCertificatesKeepsItsQuote(t *testing.T) {
-	m := fixture.Must(device.StartAzure("image"))(t)
+	m := fixture.Must(simdevice.StartAzure("image"))(t)
 	listed, o := m.HostData(), optionsOn(t, m.Machine, m.Devices())
 	o.EndorsementsFile = ""
 	fixture.Fails(t, fixture.Err(mustOpen(t, o).Attest(attest.ReportData{})), "snp_endorsements_servers")
@@ -48,7 +48,7 @@ func TestAzureWithoutCertificatesKeepsItsQuote(t *testing.T) {
 }
 
 func TestAzureIsNeverMistaken(t *testing.T) {
-	m := fixture.Must(device.StartAzure("image"))(t)
+	m := fixture.Must(simdevice.StartAzure("image"))(t)
 	noTPM := func() (azure.Device, error) { return nil, fs.ErrNotExist }
 	for cause, change := range map[string]func(*platform.Options){
 		"set attestation.platform to AzureSNP": func(o *platform.Options) { o.Kind = platform.SNP },
@@ -77,7 +77,7 @@ func TestFirmwareOnly(t *testing.T) {
 		{"QEMU", string(google), true},
 		{"QEMU", "image", false}, {"Microsoft Corporation", "utility VM", false},
 	} {
-		m := device.New(t, c.measurement)
+		m := simdevice.New(t, c.measurement)
 		m.Vendor = c.vendor
 		o := optionsOn(t, m, m.Devices())
 		if _, err := platform.Open(t.Context(), o); c.firmwareOnly {

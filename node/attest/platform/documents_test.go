@@ -14,8 +14,8 @@ import (
 	machines "concordat/node/attest/device"
 	"concordat/node/attest/platform"
 	"concordat/node/attest/snp"
-	"concordat/tests/device"
 	"concordat/tests/fixture"
+	"concordat/tests/simdevice"
 )
 
 // Without a device for evidence, the error says what is missing. Such a machine is virtual only if
@@ -71,11 +71,11 @@ func certTable(e *snp.Endorsements) []byte {
 // TestCertificatesOfTheHost: if they belong to the report, they are used before any server is
 // asked.
 func TestCertificatesOfTheHost(t *testing.T) {
-	m := device.New(t, "code")
+	m := simdevice.New(t, "code")
 	good := certTable(m.Endorsements())
 	long := bytes.Clone(good)
 	binary.LittleEndian.PutUint32(long[20:], 1<<32-8) // offset and length together wrap in 32 bits
-	other := fixture.Must(device.Start("code"))(t)
+	other := fixture.Must(simdevice.Start("code"))(t)
 	other.TCB[0]++
 	for name, c := range map[string]struct {
 		table []byte
@@ -103,7 +103,7 @@ func TestCertificatesOfTheHost(t *testing.T) {
 
 // The processor makes neither reports nor keys for a more privileged level.
 func TestGuestsBelowAnotherLayer(t *testing.T) {
-	m := device.New(t, "code")
+	m := simdevice.New(t, "code")
 	m.Level, m.Table = 2, certTable(m.Endorsements())
 	for name, files := range map[string]bool{"files": true, "device": false} {
 		o := optionsFor(m)
@@ -122,7 +122,7 @@ func TestGuestsBelowAnotherLayer(t *testing.T) {
 // quotes, which the kernel shows as an empty quote.
 func TestBusyOrMissingQuoteService(t *testing.T) {
 	resp := []byte("quote")
-	m := &device.Machine{Provider: string(machines.TDX), Quote: func([64]byte) ([]byte, error) {
+	m := &simdevice.Machine{Provider: string(machines.TDX), Quote: func([64]byte) ([]byte, error) {
 		return resp, nil
 	}, Busy: 2}
 	d, err := machines.Open(m)

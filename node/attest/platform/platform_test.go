@@ -23,13 +23,13 @@ import (
 	"concordat/node/attest/fetch"
 	"concordat/node/attest/platform"
 	"concordat/node/attest/snp"
-	"concordat/tests/device"
 	"concordat/tests/fixture"
 	"concordat/tests/processor"
+	"concordat/tests/simdevice"
 )
 
 // optionsFor returns options for a machine; nil is one without any device.
-func optionsFor(m *device.Machine) platform.Options {
+func optionsFor(m *simdevice.Machine) platform.Options {
 	return platform.Options{
 		Fetch: &fetch.Fetcher{Now: time.Now}, Random: rand.Reader,
 		Log: fixture.Quiet, Getenv: os.Getenv,
@@ -105,7 +105,7 @@ func TestADeviceThatCannotBeOpenedIsNoReasonToBeVirtual(t *testing.T) {
 
 // failingTSM has the kernel's files, but no request can begin.
 type failingTSM struct {
-	*device.Machine
+	*simdevice.Machine
 	err error
 }
 
@@ -119,7 +119,7 @@ func TestFilesThatCannotBeWrittenAreNoReasonToBeVirtual(t *testing.T) {
 	} {
 		o := optionsFor(nil)
 		o.Devices.TSM = func() (machines.Files, error) {
-			return failingTSM{&device.Machine{}, why}, nil
+			return failingTSM{&simdevice.Machine{}, why}, nil
 		}
 		p, err := platform.Open(t.Context(), o)
 		if virtual && (err != nil || p.Kind != platform.Virtual) ||
@@ -133,7 +133,7 @@ func TestFilesThatCannotBeWrittenAreNoReasonToBeVirtual(t *testing.T) {
 // TestEvidenceOfAGuest: it comes from the kernel's files, or from AMD's device where there are
 // none.
 func TestEvidenceOfAGuest(t *testing.T) {
-	m := device.New(t, "code")
+	m := simdevice.New(t, "code")
 	for name, files := range map[string]bool{"files": true, "device": false} {
 		o := optionsFor(m)
 		o.EndorsementsFile = fixture.Save(t, "file", m.File())
@@ -151,7 +151,7 @@ func TestEvidenceOfAGuest(t *testing.T) {
 			t.Errorf("%s: without the test's root the evidence verifies", name)
 		}
 		box := fixture.Must(p.Sealer.Seal([]byte("secret"), nil))(t, name)
-		other := optionsFor(device.New(t, "other code"))
+		other := optionsFor(simdevice.New(t, "other code"))
 		fixture.Fails(t, fixture.Err(mustOpen(t, other).Sealer.Unseal(box, nil)), attest.ErrUnseal,
 			name, "other code unseals")
 	}
@@ -162,7 +162,7 @@ func TestAGuestThatOthersReadSealsNothing(t *testing.T) {
 	for policy, seals := range map[uint64]bool{
 		0: true, processor.PolicyDebug: false, processor.PolicyMigration: false,
 	} {
-		m := device.New(t, "code")
+		m := simdevice.New(t, "code")
 		m.Policy = policy
 		if p := mustOpen(t, optionsFor(m)); p.Kind != platform.SNP || (p.Sealer != nil) != seals {
 			t.Errorf("policy %#x: %s, sealer %v", policy, p.Kind, p.Sealer)
@@ -173,7 +173,7 @@ func TestAGuestThatOthersReadSealsNothing(t *testing.T) {
 // No key depends on the policy, which decides which code runs.
 func TestContainersOfAzure(t *testing.T) {
 	policy := []byte("package policy")
-	m := device.New(t, "Azure's machine")
+	m := simdevice.New(t, "Azure's machine")
 	m.HostData = sha256.Sum256(policy)
 	folder := filepath.Dir(fixture.Save(t, "file",
 		[]byte(base64.StdEncoding.EncodeToString(policy))))
@@ -199,10 +199,10 @@ func TestEvidenceOfTDX(t *testing.T) {
 	set := fixture.Must(dcap.ParseCollateral(fixture.Read(t,
 		"attestation", "tdx", "quote_v5.collateral.bin")))(t)
 	pccs := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		device.ServeCollateral(w, r, set)
+		simdevice.ServeCollateral(w, r, set)
 	}))
 	defer pccs.Close()
-	o := optionsFor(&device.Machine{Provider: string(machines.TDX),
+	o := optionsFor(&simdevice.Machine{Provider: string(machines.TDX),
 		Quote: func([64]byte) ([]byte, error) {
 			return recorded, nil
 		}})

@@ -7,14 +7,14 @@ import (
 	"concordat/ledger/kv"
 	"concordat/node/attest"
 	"concordat/node/attest/azure"
-	"concordat/tests/device"
 	"concordat/tests/fixture"
+	"concordat/tests/simdevice"
 )
 
 // A machine of Azure passes when members list its image, its paravisor and its firmware, and then
 // only with its own key.
 func TestPolicyOnAzure(t *testing.T) {
-	m := fixture.Must(device.StartAzure("image"))(t)
+	m := fixture.Must(simdevice.StartAzure("image"))(t)
 	key := []byte("the node's key")
 	data := attest.BindKey(key)
 	chain := azure.Chain{

@@ -7,8 +7,8 @@ import (
 	"concordat/js-apps/runtime"
 	"concordat/node/attest/platform"
 	"concordat/node/host/config"
-	"concordat/tests/device"
 	"concordat/tests/fixture"
+	"concordat/tests/simdevice"
 )
 
 func TestHardwareRefusesThePlainEngine(t *testing.T) {
@@ -24,7 +24,7 @@ func TestHardwareRefusesThePlainEngine(t *testing.T) {
 // The stage engine runs this with the plain engine, and unit-long with a confined one.
 func TestANodeChecksItsEngineOnTheDetectedPlatform(t *testing.T) {
 	t.Chdir(t.TempDir())
-	machine := device.New(t, "code")
+	machine := simdevice.New(t, "code")
 	var c config.Node
 	c.Attestation.EndorsementsFile = fixture.Save(t, "endorsements", machine.File())
 	p := Process{Devices: machine.Devices(), Getenv: func(string) string { return "" }}

@@ -1,5 +1,5 @@
 // Endpoints that use tables: a row, a page, a counter and the past. The names of the tables are
-// those of ../app.
+// those of ../benchapp.
 
 /** @typedef {{params: Record<string, string>}} PathRequest */
 /** @typedef {{kv: Record<string, {forEach(f: (value: ArrayBuffer) => void): void}>}} State */

@@ -5,7 +5,7 @@ import (
 	"io"
 	"slices"
 
-	"concordat/tests/bench/machine"
+	"concordat/tests/bench/hardware"
 	"concordat/tests/bench/page"
 	"concordat/tests/bench/plot"
 )
@@ -13,7 +13,7 @@ import (
 // Report has the measurements of a run.
 type Report struct {
 	Options      Options
-	Calibrations []machine.Calibration
+	Calibrations []hardware.Calibration
 	order        []Peer
 	series       []*rowSeries
 }
@@ -42,7 +42,7 @@ func (c *rowSeries) rounds(get func(Row) float64) (list []float64) {
 	return list
 }
 
-func (c *rowSeries) median(get func(Row) float64) float64 { return machine.Median(c.rounds(get)) }
+func (c *rowSeries) median(get func(Row) float64) float64 { return hardware.Median(c.rounds(get)) }
 
 func clientCPU(r Row) float64   { return r.ClientCPU }
 func refusals(r Row) float64    { return float64(r.Refused) }
@@ -79,7 +79,7 @@ func (r *Report) Print(w io.Writer) {
 		sign, fsync = append(sign, c.Sign), append(fsync, c.Fsync)
 	}
 	fmt.Fprintf(w, "\nA P-384 signature took %.0f µs, and an fsync %.0f µs. Other work used %.2f cores.\n",
-		machine.Median(sign), machine.Median(fsync), machine.Median(others))
+		hardware.Median(sign), hardware.Median(fsync), hardware.Median(others))
 }
 
 // Bars returns the rates, with a group for each system.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"concordat/node/tools/develop/load"
-	"concordat/tests/bench/machine"
+	"concordat/tests/bench/hardware"
 )
 
 // Options says how long to measure.
@@ -43,7 +43,7 @@ func Run(list []Peer, o Options) (*Report, error) {
 	r := &Report{Options: o, order: list}
 	var failed []error
 	for round := range o.Rounds {
-		c, err := machine.Calibrate()
+		c, err := hardware.Calibrate()
 		if err != nil {
 			return nil, err
 		}
@@ -114,8 +114,8 @@ func (t *Target) measureRow(row *Row, op Operation, s Shape, length time.Duratio
 		return err
 	}
 	clients := append([]int{os.Getpid()}, t.Helpers...)
-	busy, stolen := machine.BusyTime()
-	server, client, started := machine.CPU(t.Servers...), machine.CPU(clients...), time.Now()
+	busy, stolen := hardware.BusyTime()
+	server, client, started := hardware.CPU(t.Servers...), hardware.CPU(clients...), time.Now()
 	sample, err := s.sendLoad(callers, length)
 	if err != nil {
 		return err
@@ -126,8 +126,8 @@ func (t *Target) measureRow(row *Row, op Operation, s Shape, length time.Duratio
 		}
 	}
 	sample.Took = time.Since(started)
-	server, client = machine.CPU(t.Servers...)-server, machine.CPU(clients...)-client
-	allBusy, allStolen := machine.BusyTime()
+	server, client = hardware.CPU(t.Servers...)-server, hardware.CPU(clients...)-client
+	allBusy, allStolen := hardware.BusyTime()
 	n := float64(len(sample.Times))
 	row.PerSecond, row.P50, row.P99, row.Refused = sample.PerSecond(), sample.Percentile(50),
 		sample.Percentile(99), sample.Refused

@@ -21,10 +21,10 @@ import (
 	"concordat/node/attest/dcap"
 	"concordat/node/tools/enclave/acceptance"
 	"concordat/node/tools/enclave/image"
-	"concordat/tests/device"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/ports"
 	"concordat/tests/service"
+	"concordat/tests/simdevice"
 )
 
 func TestMain(m *testing.M) { service.Main(m, runProgram) }
@@ -54,15 +54,15 @@ func newBench(t *testing.T, target image.Target) *bench {
 	case image.SNP:
 		m.Measurement, m.Registers = hex.EncodeToString(launchDigest(b.Genuine)), nil
 	case image.TDX:
-		b.TDXHost = device.NewHost(t).URL
-		guest := fixture.Must(device.StartTDX(b.TDXHost, device.NewModule))(t)
+		b.TDXHost = simdevice.NewHost(t).URL
+		guest := fixture.Must(simdevice.StartTDX(b.TDXHost, simdevice.NewModule))(t)
 		td := fixture.Must(dcap.ParseQuote(fixture.Must(guest.Report([64]byte{}))(t)))(t).TD
 		m.Measurement, m.Registers["mrtd"] = dcap.Measure(td), hex.EncodeToString(td.MRTD[:])
 		for i, value := range td.RTMR[:3] {
 			m.Registers[fmt.Sprint("rtmr", i)] = hex.EncodeToString(value[:])
 		}
 	case image.Azure:
-		guest := fixture.Must(device.StartAzure("image"))(t)
+		guest := fixture.Must(simdevice.StartAzure("image"))(t)
 		m.HostData = guest.HostData()
 		for _, i := range []int{2, 4, 9} {
 			m.Registers[fmt.Sprint("pcr", i)] = hex.EncodeToString(guest.PCRs[i][:])

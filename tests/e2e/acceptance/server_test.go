@@ -26,9 +26,9 @@ import (
 	"concordat/node/tools/cli"
 	"concordat/node/tools/enclave/image"
 	"concordat/node/tools/enclave/tamper"
-	"concordat/tests/device"
 	"concordat/tests/processor"
 	"concordat/tests/service"
+	"concordat/tests/simdevice"
 )
 
 // serverEnv has the server, in JSON.
@@ -103,7 +103,7 @@ func (s *server) hasBegun(c conduct) bool {
 }
 
 func (s *server) trustRoots() {
-	snp.AMD = sync.OnceValue(func() snp.Roots { return must(device.Start("")).Roots() })
+	snp.AMD = sync.OnceValue(func() snp.Roots { return must(simdevice.Start("")).Roots() })
 	if s.TDXHost != "" {
 		response := must(http.Get(s.TDXHost + "/root"))
 		defer response.Body.Close()
@@ -121,7 +121,7 @@ func (s *server) useOwnCollateral() {
 	case "TDX":
 		attestation["pccs_url"] = s.TDXHost
 	case "SNP", "AzureSNP":
-		must(0, os.WriteFile("endorsements", must(device.Start("")).File(), 0o600))
+		must(0, os.WriteFile("endorsements", must(simdevice.Start("")).File(), 0o600))
 		attestation["snp_endorsements_file"] = "endorsements"
 	}
 	must(0, os.WriteFile(machine.ConfigFile, must(json.Marshal(config)), 0o600))
@@ -200,11 +200,11 @@ func (s *server) boot(dir, line string) int {
 func (s *server) devices(dir, line string) *platform.Devices {
 	switch s.For {
 	case image.TDX:
-		return must(device.StartTDX(s.TDXHost, device.NewModule)).Devices()
+		return must(simdevice.StartTDX(s.TDXHost, simdevice.NewModule)).Devices()
 	case image.Azure:
-		return must(device.StartAzure("image")).Devices()
+		return must(simdevice.StartAzure("image")).Devices()
 	}
-	m := must(device.Start(string(launchDigest(dir))))
+	m := must(simdevice.Start(string(launchDigest(dir))))
 	if s.SameKeys { // the device's keys depend on no more than these bytes
 		copy(m.Measurement[:16], launchDigest(s.Genuine))
 	}

@@ -15,7 +15,7 @@ import (
 
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 	"concordat/tests/service"
 )
 
@@ -139,7 +139,7 @@ func testThousandReaders(s *service.Service) {
 	}
 	fixture.Equal(s, served > 900, true, served, "were not evicted")
 	s.Stop()
-	for _, path := range fixture.Find(s, cluster.LedgerDir(n), "ledger_*") {
+	for _, path := range fixture.Find(s, testcluster.LedgerDir(n), "ledger_*") {
 		fixture.Equal(s, bytes.Contains(fixture.File(s, path), []byte("<alice>")), false, path)
 	}
 }

@@ -26,9 +26,9 @@ import (
 	"concordat/node/client"
 	"concordat/node/host/run"
 	"concordat/node/tools/cli"
-	"concordat/tests/device"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
+	"concordat/tests/simdevice"
 )
 
 // Variables that name the machine of the nodes that this process starts.
@@ -52,11 +52,11 @@ func TestMain(m *testing.M) { service.Main(m, runOnMachine) }
 
 // runOnMachine runs a node on the machine that the variables name.
 func runOnMachine() {
-	var machine *device.Machine
-	var onAzure *device.Azure
+	var machine *simdevice.Machine
+	var onAzure *simdevice.Azure
 	var err error
 	if image := os.Getenv(imageEnv); image != "" {
-		if onAzure, err = device.StartAzure(image); err == nil {
+		if onAzure, err = simdevice.StartAzure(image); err == nil {
 			machine = onAzure.Machine
 			copy(machine.IDKeyDigest[:], os.Getenv(idKeyEnv))
 		}
@@ -64,7 +64,7 @@ func runOnMachine() {
 		var module int
 		var address string
 		if _, err = fmt.Sscan(on, &module, &address); err == nil {
-			machine, err = device.StartTDX(address, module)
+			machine, err = simdevice.StartTDX(address, module)
 		}
 	} else {
 		machine, err = startSNP()
@@ -80,11 +80,11 @@ func runOnMachine() {
 	}
 	verifiers := maps.Clone(machine.Verifiers())
 	if address := os.Getenv(otherHostEnv); address != "" {
-		others, err := device.StartTDX(address, device.NewModule)
+		others, err := simdevice.StartTDX(address, simdevice.NewModule)
 		if err != nil {
 			panic(err)
 		}
-		snp, err := device.Start("")
+		snp, err := simdevice.Start("")
 		if err != nil {
 			panic(err)
 		}
@@ -217,7 +217,7 @@ func TestAMachineThatSwapsIsRefused(t *testing.T) {
 // code. No value that a client knows to be committed is lost.
 func TestCodeIsReplacedUnderLoad(t *testing.T) {
 	t.Setenv(measurementEnv, "code 1")
-	endorsements := fixture.Save(t, "endorsements", device.New(t, "").File())
+	endorsements := fixture.Save(t, "endorsements", simdevice.New(t, "").File())
 	w := startService(t, 3, map[string]any{
 		"platform": "SNP", "snp_endorsements_file": endorsements,
 	})
@@ -248,7 +248,7 @@ func TestCodeIsReplacedUnderLoad(t *testing.T) {
 // verifyAsClient verifies the nodes as a client does, and accepts only code 2.
 func (w *testService) verifyAsClient(nodes int) {
 	w.Helper()
-	v := device.New(w, "").Verifiers()
+	v := simdevice.New(w, "").Verifiers()
 	p := &pin.Pin{Service: string(w.Cert())}
 	c := fixture.Must(client.New(client.Options{URL: w.Nodes()[0].URL, ServiceCert: w.Cert(),
 		Demand: func(e *client.Evidence) error {
@@ -286,11 +286,11 @@ func (w *testService) waitLogJSON(t *testing.T, words string) (args map[string]a
 // A node on a machine that Intel calls OutOfDate may not join, and says what members would have to
 // vote. It keeps asking, and joins once they did.
 func TestMembersAcceptAFlawedPlatform(t *testing.T) {
-	h := device.NewHost(t)
-	t.Setenv(tdxHostEnv, fmt.Sprint(device.NewModule, " ", h.URL))
+	h := simdevice.NewHost(t)
+	t.Setenv(tdxHostEnv, fmt.Sprint(simdevice.NewModule, " ", h.URL))
 	w := startService(t, 1, map[string]any{"platform": "TDX", "pccs_url": h.URL})
 
-	t.Setenv(tdxHostEnv, fmt.Sprint(device.OldModule, " ", h.URL))
+	t.Setenv(tdxHostEnv, fmt.Sprint(simdevice.OldModule, " ", h.URL))
 	joined := make(chan error, 1)
 	go func() {
 		n, err := w.Cluster.Join(t.Context())
@@ -313,8 +313,8 @@ func TestMembersAcceptAFlawedPlatform(t *testing.T) {
 // TestAServiceBeginsOnAFlawedPlatform: it does so only if its operator accepts the flaws, which the
 // node names.
 func TestAServiceBeginsOnAFlawedPlatform(t *testing.T) {
-	h := device.NewHost(t)
-	t.Setenv(tdxHostEnv, fmt.Sprint(device.OldModule, " ", h.URL))
+	h := simdevice.NewHost(t)
+	t.Setenv(tdxHostEnv, fmt.Sprint(simdevice.OldModule, " ", h.URL))
 	config := map[string]any{"platform": "TDX", "pccs_url": h.URL}
 	w, err := tryStartService(t, 1, config)
 	if err == nil {
@@ -328,18 +328,18 @@ func TestAServiceBeginsOnAFlawedPlatform(t *testing.T) {
 // A TDX machine joins a service that an SEV-SNP machine founded, and then another SEV-SNP machine
 // joins.
 func TestAServiceOnTwoPlatforms(t *testing.T) {
-	h := device.NewHost(t)
+	h := simdevice.NewHost(t)
 	t.Setenv(otherHostEnv, h.URL)
 	t.Setenv(measurementEnv, "code")
-	endorsements := fixture.Save(t, "endorsements", device.New(t, "").File())
+	endorsements := fixture.Save(t, "endorsements", simdevice.New(t, "").File())
 	w := startService(t, 1, map[string]any{
 		"snp_endorsements_file": endorsements, "pccs_url": h.URL,
 	})
-	machine := fixture.Must(device.StartTDX(h.URL, device.NewModule))(t)
+	machine := fixture.Must(simdevice.StartTDX(h.URL, simdevice.NewModule))(t)
 	q := fixture.Must(dcap.ParseQuote(fixture.Must(machine.Report([64]byte{}))(t)))(t)
 	w.Pass(service.Action{Name: "add_node_code", Args: service.Args{"code_id": dcap.Measure(q.TD)}})
 	for i, on := range []map[string]string{{
-		measurementEnv: "", tdxHostEnv: strconv.Itoa(device.NewModule) + " " + h.URL,
+		measurementEnv: "", tdxHostEnv: strconv.Itoa(simdevice.NewModule) + " " + h.URL,
 	}, {measurementEnv: "code", tdxHostEnv: ""}} {
 		for name, value := range on {
 			t.Setenv(name, value)

@@ -18,9 +18,9 @@ import (
 	"concordat/node/attest/pin"
 	"concordat/node/client"
 	"concordat/node/tools/develop/sandbox"
-	"concordat/tests/device"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
+	"concordat/tests/simdevice"
 )
 
 // onAzure makes the nodes of a test run an image on Azure, and returns their settings for
@@ -28,7 +28,7 @@ import (
 func onAzure(t *testing.T) map[string]any {
 	t.Setenv(imageEnv, "image 1")
 	return map[string]any{
-		"snp_endorsements_file": fixture.Save(t, "endorsements", device.New(t, "").File()),
+		"snp_endorsements_file": fixture.Save(t, "endorsements", simdevice.New(t, "").File()),
 	}
 }
 
@@ -46,7 +46,7 @@ func (w *testService) expectRefusal(t *testing.T, words string) {
 
 // verifiedClaims returns what a client finds in the evidence of all nodes.
 func (w *testService) verifiedClaims(t *testing.T) (all []*attest.Claims) {
-	v := device.New(t, "").Verifiers()
+	v := simdevice.New(t, "").Verifiers()
 	c := fixture.Must(client.New(client.Options{URL: w.Leader().URL, ServiceCert: w.Cert(),
 		Demand: func(e *client.Evidence) error { return fixture.Err(pin.Verify(v, e)) }}))(t)
 	defer c.Close()
@@ -61,7 +61,7 @@ func TestAServiceOnAzure(t *testing.T) {
 	w.Write(w.Leader(), 3)
 	claims := w.verifiedClaims(t)
 	fixture.Equal(t, len(claims), 3)
-	first := fixture.Must(device.StartAzure("image 1"))(t).HostData()
+	first := fixture.Must(simdevice.StartAzure("image 1"))(t).HostData()
 	for _, c := range claims {
 		fixture.Equal(t, c.Format, attest.FormatAzureSNP)
 		fixture.Equal(t, c.HostData, first)
@@ -82,7 +82,7 @@ func TestAServiceOnAzure(t *testing.T) {
 	t.Setenv(imageEnv, "image 2")
 	w.expectRefusal(t, "Quote host data is not authorised")
 	w.Pass(service.Action{Name: "add_snp_host_data", Args: service.Args{
-		"host_data": fixture.Must(device.StartAzure("image 2"))(t).HostData(), "security_policy": "",
+		"host_data": fixture.Must(simdevice.StartAzure("image 2"))(t).HostData(), "security_policy": "",
 	}})
 	w.Join()
 	fixture.Equal(t, w.ReadAll(), 3)
@@ -134,7 +134,7 @@ func TestARecoveryOnAzure(t *testing.T) {
 	defer c.Close()
 	policy := fixture.Must(c.JoinPolicy(t.Context()))(t)
 	fixture.SlicesEqual(t, slices.Collect(maps.Keys(policy.SNP.HostData)),
-		[]string{fixture.Must(device.StartAzure("image 1"))(t).HostData()})
+		[]string{fixture.Must(simdevice.StartAzure("image 1"))(t).HostData()})
 	fixture.Equal(t, len(policy.SNP.Measurements), 0, "measurements of the paravisor")
 	fixture.Equal(t, fixture.Must(c.ServiceInfo(t.Context()))(t).Status, "Open")
 }

@@ -8,15 +8,15 @@ import (
 	"strconv"
 	"testing"
 
-	"concordat/tests/device"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
+	"concordat/tests/simdevice"
 )
 
 // For the kernel ".." after a link is the parent of its target. The link is there at the start.
 func TestNoCollateralIsWrittenOutsideTheFolder(t *testing.T) {
-	h := device.NewHost(t)
-	t.Setenv(tdxHostEnv, strconv.Itoa(device.NewModule)+" "+h.URL)
+	h := simdevice.NewHost(t)
+	t.Setenv(tdxHostEnv, strconv.Itoa(simdevice.NewModule)+" "+h.URL)
 	dir, outside := t.TempDir(), t.TempDir()
 	fixture.Check(t, os.Mkdir(filepath.Join(outside, "target"), 0o755))
 	fixture.Check(t, os.Symlink(filepath.Join(outside, "target"), filepath.Join(dir, "link")))

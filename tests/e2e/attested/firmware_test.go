@@ -16,9 +16,9 @@ import (
 	"concordat/node/tools/follow"
 	"concordat/node/tools/follow/alert"
 	"concordat/node/tools/govern/console"
-	"concordat/tests/device"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
+	"concordat/tests/simdevice"
 )
 
 // A node that measures only firmware joins a service on SEV-SNP. Each tool says so, and none did
@@ -70,7 +70,7 @@ func serveLedger(config map[string]any) {
 
 // followerAlerts runs a follower once, and reports whether it says that evidence got weaker.
 func (w *testService) followerAlerts(t *testing.T, dir, flaw string) bool {
-	v := device.New(t, "").Verifiers()
+	v := simdevice.New(t, "").Verifiers()
 	f := fixture.Must(follow.Open(t.Context(), follow.Options{
 		Dir: dir, ServiceCert: w.Cert(), MACKey: bytes.Repeat([]byte("k"), 32),
 		Sources: []follow.Source{fixture.Must(follow.NewNode(w.Leader().URL, w.Cert()))(t)},

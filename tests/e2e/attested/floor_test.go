@@ -16,19 +16,19 @@ import (
 	"concordat/node/client"
 	"concordat/node/client/profile"
 	"concordat/node/tools/govern/founding"
-	"concordat/tests/device"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
+	"concordat/tests/simdevice"
 )
 
 // firmwareEnv has a Milan's stepping, its reported version and that of the launch.
 const firmwareEnv = "FIRMWARE_OF_THE_MACHINE"
 
 // startSNP starts the machine that the variables name.
-func startSNP() (*device.Machine, error) {
+func startSNP() (*simdevice.Machine, error) {
 	code, firmware := os.Getenv(measurementEnv), os.Getenv(firmwareEnv)
 	if firmware == "" {
-		return device.Start(code)
+		return simdevice.Start(code)
 	}
 	var stepping byte
 	var reported, launch uint64
@@ -36,7 +36,7 @@ func startSNP() (*device.Machine, error) {
 		return nil, err
 	}
 	tcb := func(v uint64) snp.TCB { return snp.TCB(binary.LittleEndian.AppendUint64(nil, v)) }
-	m, err := device.StartWithTCB(code, tcb(reported))
+	m, err := simdevice.StartWithTCB(code, tcb(reported))
 	if err == nil {
 		m.Stepping, m.LaunchTCB = stepping, new(tcb(launch))
 	}
@@ -132,7 +132,7 @@ func (f *founder) complete() error {
 		fixture.File(t, folder.Profile.MemberKey)))(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	verifier := device.New(t, "").Verifiers()
+	verifier := simdevice.New(t, "").Verifiers()
 	return folder.Complete(ctx, fixture.Must(folder.ReadInvitation())(t), founding.Actor{
 		Member: member, Verifier: verifier, PastVerifier: verifier, Say: func(string) {},
 	})

@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"concordat/node/tools/cli"
-	"concordat/tests/device"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/ports"
 	"concordat/tests/service"
+	"concordat/tests/simdevice"
 )
 
 // founded is what the first node of a new service logs.
@@ -59,7 +59,7 @@ func (f *founder) launch(removed ...string) *service.Process {
 // The folder of `init service` starts a founder on Azure.
 func TestInitServiceOnAzure(t *testing.T) {
 	f := newFounder(t, onAzure(t))
-	hostData := fixture.Must(device.StartAzure("image 1"))(t).HostData()
+	hostData := fixture.Must(simdevice.StartAzure("image 1"))(t).HostData()
 	found := f.initService + " --platform AzureSNP"
 	f.run(found).Exits(2).PrintsStderr("with --host-data")
 	found += " --host-data " + hostData

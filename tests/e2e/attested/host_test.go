@@ -12,16 +12,16 @@ import (
 	"syscall"
 	"testing"
 
-	"concordat/tests/device"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
+	"concordat/tests/simdevice"
 )
 
 // onSNP makes the nodes of a test run on SEV-SNP, and returns their settings for attestation. The
 // file of endorsements is outside the nodes' folders, as on Azure.
 func onSNP(t *testing.T) map[string]any {
 	t.Setenv(measurementEnv, "code")
-	endorsements := fixture.Save(t, "endorsements", device.New(t, "").File())
+	endorsements := fixture.Save(t, "endorsements", simdevice.New(t, "").File())
 	return map[string]any{"platform": "SNP", "snp_endorsements_file": endorsements}
 }
 
@@ -54,11 +54,11 @@ func TestOnlyAVirtualNodeReportsRequests(t *testing.T) {
 
 // A node publishes its data file to everybody.
 func TestNoPathLeavesTheFolderOfANode(t *testing.T) {
-	h := device.NewHost(t)
+	h := simdevice.NewHost(t)
 	private := fixture.Save(t, "private.json", `"of the machine"`)
 	for _, attestation := range []map[string]any{onSNP(t), {"platform": "TDX", "pccs_url": h.URL}} {
 		if attestation["platform"] == "TDX" {
-			t.Setenv(tdxHostEnv, strconv.Itoa(device.NewModule)+" "+h.URL)
+			t.Setenv(tdxHostEnv, strconv.Itoa(simdevice.NewModule)+" "+h.URL)
 		}
 		dir := t.TempDir()
 		fixture.Check(t, os.Symlink(private, filepath.Join(dir, "link.json")))

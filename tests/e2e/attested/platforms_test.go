@@ -12,9 +12,9 @@ import (
 
 	"concordat/node/attest"
 	"concordat/node/attest/dcap"
-	"concordat/tests/device"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
+	"concordat/tests/simdevice"
 )
 
 // A second organisation's server has another processor, or older firmware, than members list. Its
@@ -37,11 +37,11 @@ func TestANodeOnAnotherProcessorSaysWhatToVote(t *testing.T) {
 // A service on Intel's processors moves to Azure's VMs under load, with the votes of
 // docs/ENCLAVES.md. TDX stands in for SGX, whose code is listed in the same table.
 func TestAServiceMovesToAnotherPlatform(t *testing.T) {
-	h := device.NewHost(t)
+	h := simdevice.NewHost(t)
 	t.Setenv(otherHostEnv, h.URL)
-	t.Setenv(tdxHostEnv, fmt.Sprint(device.NewModule, " ", h.URL))
+	t.Setenv(tdxHostEnv, fmt.Sprint(simdevice.NewModule, " ", h.URL))
 	w := startService(t, 3, map[string]any{
-		"snp_endorsements_file": fixture.Save(t, "endorsements", device.New(t, "").File()),
+		"snp_endorsements_file": fixture.Save(t, "endorsements", simdevice.New(t, "").File()),
 		"pccs_url":              h.URL,
 	})
 	w.Write(w.Leader(), 3)
@@ -54,7 +54,7 @@ func TestAServiceMovesToAnotherPlatform(t *testing.T) {
 	t.Setenv(imageEnv, "image")
 	w.expectRefusal(t, "Quote host data is not authorised")
 	w.Pass(service.Action{Name: "add_snp_host_data", Args: service.Args{
-		"host_data": fixture.Must(device.StartAzure("image"))(t).HostData(), "security_policy": "",
+		"host_data": fixture.Must(simdevice.StartAzure("image"))(t).HostData(), "security_policy": "",
 	}})
 	const endorse = "add_snp_uvm_endorsement"
 	w.expectRefusal(t, endorse)
@@ -70,7 +70,7 @@ func TestAServiceMovesToAnotherPlatform(t *testing.T) {
 		w.Kill(n)
 	}
 
-	machine := fixture.Must(device.StartTDX(h.URL, device.NewModule))(t)
+	machine := fixture.Must(simdevice.StartTDX(h.URL, simdevice.NewModule))(t)
 	q := fixture.Must(dcap.ParseQuote(fixture.Must(machine.Report([64]byte{}))(t)))(t)
 	w.Pass(service.Action{Name: "remove_node_code", Args: service.Args{"code_id": dcap.Measure(q.TD)}},
 		service.Action{Name: "trigger_ledger_rekey"})

@@ -13,7 +13,7 @@ import (
 
 	"concordat/node/tools/cli"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 	"concordat/tests/service"
 )
 
@@ -45,7 +45,7 @@ func collectAuditFiles(t *testing.T) *auditFiles {
 	id := write.TxID()
 	r.waitCommitted()
 	e := &auditFiles{
-		ledger:   cluster.LedgerDir(r.node),
+		ledger:   testcluster.LedgerDir(r.node),
 		cert:     r.File("service_cert.pem"),
 		receipts: map[string][]byte{},
 		sent:     collectSentReceipts(t, r),

@@ -17,7 +17,7 @@ import (
 
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 	"concordat/tests/service"
 )
 
@@ -389,7 +389,7 @@ func (w *testService) completeChunks() (list [][2]uint64) {
 	w.Helper()
 	count := map[[2]uint64]int{}
 	for _, n := range w.Nodes() {
-		for _, name := range fixture.Find(w, cluster.LedgerDir(n), "*.committed") {
+		for _, name := range fixture.Find(w, testcluster.LedgerDir(n), "*.committed") {
 			var at [2]uint64
 			fixture.Must(fmt.Sscanf(filepath.Base(name), "ledger_%d-%d.committed", &at[0],
 				&at[1]))(w, name)
@@ -411,6 +411,6 @@ func (w *testService) auditLedger(n *sandbox.Node, certs ...[]byte) {
 	w.Helper()
 	for _, cert := range certs {
 		file := fixture.Save(w, "service.pem", cert)
-		service.Verify(w, file, cluster.LedgerDir(n))
+		service.Verify(w, file, testcluster.LedgerDir(n))
 	}
 }

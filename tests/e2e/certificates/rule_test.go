@@ -13,7 +13,7 @@ import (
 
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 	"concordat/tests/service"
 )
 
@@ -49,7 +49,7 @@ func TestCertificatesAreRenewedByARule(t *testing.T) {
 	w.waitRenewed(backup)
 	w.waitLogLines(next, 1, "certificates are renewed by the rule of the members", backup.ID)
 
-	code, out := service.Run(t, "ledger", "show", cluster.LedgerDir(next), "--governance", "--replay")
+	code, out := service.Run(t, "ledger", "show", testcluster.LedgerDir(next), "--governance", "--replay")
 	if code != 0 || strings.Count(out, "certificates renewed by the rule of") != 2 ||
 		strings.Contains(out, "DISCREPANCY") {
 		t.Errorf("an auditor reads, with exit code %d:\n%s", code, out)

@@ -18,7 +18,7 @@ import (
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 	"concordat/tests/service"
 )
 
@@ -167,8 +167,8 @@ func (w *testService) verifyOffline(receipt string) {
 	w.Stop()
 	var dirs []string
 	for _, n := range nodes {
-		dirs = append(dirs, cluster.LedgerDir(n))
-		service.Verify(w, cert, cluster.LedgerDir(n))
+		dirs = append(dirs, testcluster.LedgerDir(n))
+		service.Verify(w, cert, testcluster.LedgerDir(n))
 	}
 	if python := drill.FindCCFPython(fixture.Root(w)); python != "" {
 		drill.ValidateLedgersWithCCF(w, python, dirs...)

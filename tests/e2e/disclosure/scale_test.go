@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/tests/bench/machine"
+	"concordat/tests/bench/hardware"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/soak"
 	"concordat/tests/fixture/watchdog"
@@ -25,8 +25,8 @@ type fetchCost struct {
 // measureFetch fetches in a process of its own. Each write of another caller meanwhile must commit.
 func measureFetch(s *service.Service, r *reader, rows int) (cost fetchCost) {
 	n, file := s.Leader(), r.file("rows.csv")
-	fixture.Check(s, machine.ResetPeak(n.PID()))
-	cpu, memory, writer := machine.CPU(n.PID()), machine.PeakMemory(n.PID()), s.Client(n)
+	fixture.Check(s, hardware.ResetPeak(n.PID()))
+	cpu, memory, writer := hardware.CPU(n.PID()), hardware.PeakMemory(n.PID()), s.Client(n)
 	var output bytes.Buffer
 	cmd := service.Command(s, r.fetchArgs(fmt.Sprint(rows), "--out", file)...)
 	cmd.Stdout, cmd.Stderr = &output, &output
@@ -36,12 +36,12 @@ func measureFetch(s *service.Service, r *reader, rows int) (cost fetchCost) {
 	for len(done) == 0 {
 		fixture.Must(service.SendCommitted(s.Context(), writer, "POST", "/app/other/k/1", ""))(s)
 		cost.OtherWrites++
-		cost.ReaderMemory = max(cost.ReaderMemory, machine.PeakMemory(cmd.Process.Pid)>>20)
+		cost.ReaderMemory = max(cost.ReaderMemory, hardware.PeakMemory(cmd.Process.Pid)>>20)
 		time.Sleep(250 * time.Millisecond)
 	}
 	fixture.Check(s, <-done, &output)
-	cost.NodeCPU = (machine.CPU(n.PID()) - cpu) / time.Duration(rows)
-	cost.NodeGrowth = (machine.PeakMemory(n.PID()) - memory) >> 20
+	cost.NodeCPU = (hardware.CPU(n.PID()) - cpu) / time.Duration(rows)
+	cost.NodeGrowth = (hardware.PeakMemory(n.PID()) - memory) >> 20
 	cost.ReaderCPU = (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()) /
 		time.Duration(rows)
 	fixture.Equal(s, bytes.Count(fixture.File(s, file), []byte("\n")), rows+1)

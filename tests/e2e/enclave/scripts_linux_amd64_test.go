@@ -36,7 +36,7 @@ func TestScriptsRunUntilTheyNeedEGo(t *testing.T) {
 		{"tests/run/enclave small", "", 3, notBuilt},
 		{"tests/run/enclave medium", "", 3, notBuilt},
 		{"tests/run/enclave large", "", 3, notBuilt},
-		{"tests/run/enclave small", "APP=tests/apps/logging/cmd/logging", 3, notBuilt},
+		{"tests/run/enclave small", "APP=tests/apps/gologging/cmd/logging", 3, notBuilt},
 		{"tests/run/dev-enclave small --nodes 3", "", 3, notBuilt},
 		{"node/deploy/image-sgx medium", "", 3, notBuilt},
 		{"tests/run/enclave huge", "", 2, "want small, medium or large"},

@@ -14,7 +14,7 @@ import (
 	"concordat/ledger"
 	"concordat/node/tools/audit/explorer"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 	"concordat/tests/service"
 )
 
@@ -113,7 +113,7 @@ func TestAnElectionRollsBack(t *testing.T) {
 
 	s.Stop()
 	x := fixture.Must(explorer.Open(t.Context(),
-		explorer.Options{Ledger: []string{cluster.LedgerDir(old)}}))(t)
+		explorer.Options{Ledger: []string{testcluster.LedgerDir(old)}}))(t)
 	rows := fixture.Must(x.Transactions(t.Context(), explorer.Query{Table: "public:ledger.users"}))(t)
 	fixture.Contains(t, fixture.Encode(t, rows), `makes the ledger's user \"AB:AB:`)
 }

@@ -19,7 +19,7 @@ import (
 	"concordat/ledger/receipt"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 	"concordat/tests/service"
 )
 
@@ -145,7 +145,7 @@ func testReceipts(t *testing.T, admin caller) {
 		t.Error("equal entries have the same claims digest, which is public")
 	}
 	files := ""
-	for _, name := range fixture.Find(t, cluster.LedgerDir(admin.Nodes()[0]), "ledger_*") {
+	for _, name := range fixture.Find(t, testcluster.LedgerDir(admin.Nodes()[0]), "ledger_*") {
 		files += string(fixture.File(t, name))
 	}
 	fixture.Contains(t, files, string(fixture.Must(hex.DecodeString(digest))(t)))

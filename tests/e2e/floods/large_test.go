@@ -18,7 +18,7 @@ import (
 
 	"concordat/ledger/chunk"
 	"concordat/ledger/snapshot"
-	"concordat/tests/bench/machine"
+	"concordat/tests/bench/hardware"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
@@ -104,10 +104,10 @@ func TestSnapshotsOfALargeState(t *testing.T) {
 	first := s.Found()
 	s.Pass(first, setRowsApp(), s.OpenAction())
 	s.WaitOpen()
-	empty := machine.ResidentMemory(first.PID())
+	empty := hardware.ResidentMemory(first.PID())
 	s.writeState(first)
 	s.Logf("%d MiB under a limit of %d: a node has %d MiB when it is empty, and had up to %d",
-		s.batches, *limitMiB, empty>>20, machine.PeakMemory(first.PID())>>20)
+		s.batches, *limitMiB, empty>>20, hardware.PeakMemory(first.PID())>>20)
 
 	file := s.makeSnapshot(first)
 	s.verifySnapshot(file)
@@ -177,8 +177,8 @@ func (s largeService) checkState(n *drill.Node) {
 // that it reuses does not count as added.
 func (s largeService) makeSnapshot(n *drill.Node) (path string) {
 	written := n.Commit().Seqno
-	fixture.Check(s, machine.ResetPeak(n.PID()))
-	before := machine.ResidentMemory(n.PID())
+	fixture.Check(s, hardware.ResetPeak(n.PID()))
+	before := hardware.ResidentMemory(n.PID())
 	s.Pass(n, drill.Action{Name: "trigger_snapshot"})
 	s.await(n, func() bool {
 		if strings.Contains(n.Log(), "a snapshot could not be made") {
@@ -202,7 +202,7 @@ func (s largeService) makeSnapshot(n *drill.Node) (path string) {
 func (s largeService) verifySnapshot(path string) {
 	// A child's Maxrss begins at the peak of its parent, which earlier tests have raised.
 	debug.FreeOSMemory()
-	fixture.Check(s, machine.ResetPeak(os.Getpid()))
+	fixture.Check(s, hardware.ResetPeak(os.Getpid()))
 	cmd := service.Command(s, "snapshot", "verify", path, "--service-cert", s.CertFile())
 	if out, err := cmd.CombinedOutput(); err != nil {
 		s.Fatalf("%v: %s", err, out)
@@ -213,7 +213,7 @@ func (s largeService) verifySnapshot(path string) {
 }
 
 func (s largeService) checkAdded(step string, n *drill.Node, before int64) {
-	s.report(step, machine.PeakMemory(n.PID()), before, machine.CPU(n.PID()))
+	s.report(step, hardware.PeakMemory(n.PID()), before, hardware.CPU(n.PID()))
 	status := fixture.File(s, "/proc", strconv.Itoa(n.PID()), "status")
 	s.Logf("%s", regexp.MustCompile(`VmData:.*`).Find(status))
 }

@@ -10,14 +10,14 @@ import (
 	"strings"
 	"time"
 
-	"concordat/tests/robustness/history"
+	"concordat/tests/robustness/oplog"
 )
 
 const linearizationTimeout = 4 * time.Minute
 
 // checkAgreement returns where answers, jobs and events differ from the ledger.
-func checkAgreement(answers []answer, l *history.Ledger) error {
-	changes := map[string][]history.Change{}
+func checkAgreement(answers []answer, l *oplog.Ledger) error {
+	changes := map[string][]oplog.Change{}
 	for _, change := range l.Changes {
 		changes[change.Key] = append(changes[change.Key], change)
 	}
@@ -35,32 +35,32 @@ func checkAgreement(answers []answer, l *history.Ledger) error {
 }
 
 // checkRegisters checks what users wrote and read.
-func checkRegisters(answers []answer, l *history.Ledger) error {
-	var h history.History
+func checkRegisters(answers []answer, l *oplog.Ledger) error {
+	var h oplog.History
 	for _, a := range answers {
 		op := a.Op
 		op.ID = a.Tx
-		if op.Outcome == history.Committed {
-			h.Statuses = append(h.Statuses, history.Observation{ID: a.Tx, Status: "Committed"})
+		if op.Outcome == oplog.Committed {
+			h.Statuses = append(h.Statuses, oplog.Observation{ID: a.Tx, Status: "Committed"})
 		}
 		if op.Kind != "" {
 			h.Ops = append(h.Ops, op)
 		}
 		// These reads name their state. An election may have rolled back that of a stale read.
 		if (a.Name == provedRead || a.Name == staleRead) && l.Has(a.Tx) {
-			op.Kind, op.Outcome = history.ReadPlain, history.Committed
+			op.Kind, op.Outcome = oplog.ReadPlain, oplog.Committed
 			h.Ops = append(h.Ops, op)
 		}
 	}
 	byUsers := *l
-	byUsers.Changes = slices.DeleteFunc(slices.Clone(l.Changes), func(c history.Change) bool {
+	byUsers.Changes = slices.DeleteFunc(slices.Clone(l.Changes), func(c oplog.Change) bool {
 		return c.Key == minuteRegister || strings.HasPrefix(c.Key, deliveredPrefix)
 	})
-	return history.Check(&h, &byUsers, linearizationTimeout)
+	return oplog.Check(&h, &byUsers, linearizationTimeout)
 }
 
 // checkJobs demands exactly one delivery for each order.
-func checkJobs(orders, deliveries []history.Change) error {
+func checkJobs(orders, deliveries []oplog.Change) error {
 	waiting := map[string]bool{}
 	for _, o := range orders {
 		waiting[o.Value] = true
@@ -80,7 +80,7 @@ func checkJobs(orders, deliveries []history.Change) error {
 }
 
 // checkEvents demands that a user got one event for each delivery, in the ledger's order.
-func checkEvents(events []answer, deliveries []history.Change) error {
+func checkEvents(events []answer, deliveries []oplog.Change) error {
 	for i, d := range deliveries {
 		switch {
 		case i == len(events):
@@ -98,7 +98,7 @@ func checkEvents(events []answer, deliveries []history.Change) error {
 }
 
 // checkMinutes demands that the recurring job neither skipped nor repeated a minute.
-func checkMinutes(runs []history.Change) error {
+func checkMinutes(runs []oplog.Change) error {
 	for i := 1; i < len(runs); i++ {
 		before, err := strconv.Atoi(runs[i-1].Value)
 		if err != nil || runs[i].Value != strconv.Itoa(before+1) {

@@ -11,7 +11,7 @@ import (
 
 	"concordat/ledger/base/retry"
 	"concordat/node/client"
-	"concordat/tests/robustness/history"
+	"concordat/tests/robustness/oplog"
 )
 
 // The registers of the app. The first three names are followed by a number.
@@ -58,7 +58,7 @@ func (u *user) chooseRegister(a *answer) (path string) {
 }
 
 // accept notes a result. Its body has the fields got and rows, or neither.
-func (u *user) accept(a *answer, r *client.Result, outcome history.Outcome) error {
+func (u *user) accept(a *answer, r *client.Result, outcome oplog.Outcome) error {
 	now := u.c.elapsed()
 	a.Answer, a.Return, a.Outcome, a.Tx = now, now, outcome, r.TxID()
 	var body struct {
@@ -88,19 +88,19 @@ func (u *user) verifyProof(r *client.Result, path, request string) error {
 // write sends a value that no other call has.
 func (u *user) write(ctx context.Context, a *answer, path string, o ...client.CallOption) error {
 	u.sent++
-	a.Value, a.Outcome = fmt.Sprintf("%d-%06d", u.index, u.sent), history.Unknown
+	a.Value, a.Outcome = fmt.Sprintf("%d-%06d", u.index, u.sent), oplog.Unknown
 	r, err := u.client.Submit(ctx, http.MethodPost, path, a.Value, o...)
 	if errors.Is(err, client.ErrNotRun) {
-		a.Outcome = history.Invalid
+		a.Outcome = oplog.Invalid
 	}
 	if err != nil {
 		return err
 	}
-	return errors.Join(u.accept(a, r, history.Committed), u.verifyProof(r, path, a.Value))
+	return errors.Join(u.accept(a, r, oplog.Committed), u.verifyProof(r, path, a.Value))
 }
 
 func (u *user) swap(ctx context.Context, a *answer) error {
-	a.Kind = history.Swap
+	a.Kind = oplog.Swap
 	err := u.write(ctx, a, u.chooseRegister(a))
 	if err == nil {
 		u.swaps = append(u.swaps, *a)
@@ -109,7 +109,7 @@ func (u *user) swap(ctx context.Context, a *answer) error {
 }
 
 func (u *user) swapTwice(ctx context.Context, a *answer) error {
-	a.Kind = history.Swap
+	a.Kind = oplog.Swap
 	path, key := u.chooseRegister(a), client.WithKey(fmt.Sprint("twice-", u.sent))
 	if err := u.write(ctx, a, path, key); err != nil {
 		return err
@@ -119,16 +119,16 @@ func (u *user) swapTwice(ctx context.Context, a *answer) error {
 		return err
 	}
 	var second answer
-	err = u.accept(&second, r, history.Committed)
-	a.Replay = &history.Replay{ID: second.Tx, Got: second.Got}
+	err = u.accept(&second, r, oplog.Committed)
+	a.Replay = &oplog.Replay{ID: second.Tx, Got: second.Got}
 	return errors.Join(err, u.verifyProof(r, path, a.Value))
 }
 
 // order schedules a job, which emits an event.
 func (u *user) order(ctx context.Context, a *answer) error {
-	a.Kind, a.Key = history.Write, fmt.Sprint(orderedPrefix, u.index)
+	a.Kind, a.Key = oplog.Write, fmt.Sprint(orderedPrefix, u.index)
 	err := u.write(ctx, a, fmt.Sprint("/app/orders/", u.index))
-	if a.Outcome == history.Committed {
+	if a.Outcome == oplog.Committed {
 		u.ordered.Store(a.Value, true)
 	}
 	return err
@@ -139,32 +139,32 @@ func (u *user) read(ctx context.Context, a *answer, path string, o ...client.Cal
 	if err != nil {
 		return err
 	}
-	return u.accept(a, r, history.Answered)
+	return u.accept(a, r, oplog.Answered)
 }
 
 func (u *user) readLatest(ctx context.Context, a *answer) error {
-	a.Kind = history.ReadLatest
+	a.Kind = oplog.ReadLatest
 	return u.read(ctx, a, u.chooseRegister(a))
 }
 
 func (u *user) readStale(ctx context.Context, a *answer) error {
-	a.Kind = history.ReadPlain
+	a.Kind = oplog.ReadPlain
 	return u.read(ctx, a, u.chooseRegister(a), client.AllowStale())
 }
 
 func (u *user) readRange(ctx context.Context, a *answer) error {
-	a.Kind, a.Key = history.ReadRange, sharedPrefix
+	a.Kind, a.Key = oplog.ReadRange, sharedPrefix
 	return u.read(ctx, a, "/app/registers")
 }
 
 func (u *user) readWithProof(ctx context.Context, a *answer) error {
-	a.Kind = history.ReadLatest
+	a.Kind = oplog.ReadLatest
 	path := u.chooseRegister(a)
 	r, err := u.client.Read(ctx, path, client.WithProof())
 	if err != nil {
 		return err
 	}
-	return errors.Join(u.accept(a, r, history.Committed), u.verifyProof(r, path, ""))
+	return errors.Join(u.accept(a, r, oplog.Committed), u.verifyProof(r, path, ""))
 }
 
 func (u *user) chooseSwap() (answer, error) {
@@ -193,12 +193,12 @@ func (u *user) readPast(ctx context.Context, a *answer) error {
 	if err != nil {
 		return err
 	}
-	a.Kind, a.Key = history.ReadPlain, old.Key
+	a.Kind, a.Key = oplog.ReadPlain, old.Key
 	r, err := u.readSoon(ctx, "/app/past/"+old.Key, client.WithHeader(client.TxIDHeader, old.Tx.String()))
 	if err != nil {
 		return err
 	}
-	err = u.accept(a, r, history.Committed)
+	err = u.accept(a, r, oplog.Committed)
 	a.Tx = old.Tx
 	return err
 }
@@ -212,7 +212,7 @@ func (u *user) fetchOldReceipt(ctx context.Context, a *answer) error {
 	if err != nil {
 		return err
 	}
-	a.Tx, a.Outcome = old.Tx, history.Committed
+	a.Tx, a.Outcome = old.Tx, oplog.Committed
 	if _, err := client.Verify(receipt, u.trusted, client.Expect{TxID: old.Tx}); err != nil {
 		return fmt.Errorf("%w: %w", errWrong, err)
 	}

@@ -23,7 +23,7 @@ import (
 	"concordat/node/tools/follow"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/history"
+	"concordat/tests/robustness/oplog"
 	"concordat/tests/service"
 	"concordat/tests/wan"
 	"concordat/tests/wan/wantest"
@@ -322,9 +322,9 @@ func (c *consortium) keepLedger() {
 	fixture.Check(c.t, os.Remove(kept))
 	fixture.Check(c.t, os.CopyFS(kept, os.DirFS(alice.Path("follower/ledger"))))
 	service.Verify(c.t, alice.Path("ca_cert.pem"), kept)
-	first := fixture.Must(history.ReadLedger(kept))(c.t)
+	first := fixture.Must(oplog.ReadLedger(kept))(c.t)
 	for _, o := range c.orgs[1:] {
-		other := fixture.Must(history.ReadLedger(o.Path("follower/ledger")))(c.t)
-		fixture.NoError(c.t, history.SamePrefix(first, other), o.Name)
+		other := fixture.Must(oplog.ReadLedger(o.Path("follower/ledger")))(c.t)
+		fixture.NoError(c.t, oplog.SamePrefix(first, other), o.Name)
 	}
 }

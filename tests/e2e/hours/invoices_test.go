@@ -19,7 +19,7 @@ import (
 	"concordat/ledger/padding"
 	"concordat/node/client"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/history"
+	"concordat/tests/robustness/oplog"
 )
 
 // The names of the calls of the sample js-apps/invoices.
@@ -89,12 +89,12 @@ func (u *user) callInvoice(ctx context.Context, a *answer, number int) (err erro
 		r, err = failed.Result, nil
 	}
 	if errors.Is(err, client.ErrUnknown) {
-		a.Outcome = history.Unknown
+		a.Outcome = oplog.Unknown
 	}
 	if err != nil {
 		return err
 	}
-	a.Tx, a.Outcome = r.TxID(), history.Committed
+	a.Tx, a.Outcome = r.TxID(), oplog.Committed
 	a.Got, err = readInvoice(a, r.Body)
 	return errors.Join(err, u.verifyProof(r, path, ""))
 }
@@ -129,7 +129,7 @@ func readInvoice(a *answer, text []byte) (got string, err error) {
 }
 
 // checkInvoices compares the answers about invoices with the ledger.
-func checkInvoices(answers []answer, l *history.Ledger) (err error) {
+func checkInvoices(answers []answer, l *oplog.Ledger) (err error) {
 	byInvoice := map[string][]answer{}
 	for _, a := range answers {
 		if a.Name == finance || a.Name == checkInvoice {
@@ -144,7 +144,7 @@ func checkInvoices(answers []answer, l *history.Ledger) (err error) {
 }
 
 // checkPadded demands that an entry shows neither the invoice nor, by its size, the answer.
-func checkPadded(a answer, l *history.Ledger) error {
+func checkPadded(a answer, l *oplog.Ledger) error {
 	if !l.Has(a.Tx) { // checkRegisters refuses that of a committed answer
 		return nil
 	}
@@ -167,10 +167,10 @@ func checkPadded(a answer, l *history.Ledger) error {
 func checkPledge(answers []answer) error {
 	var inDoubt []string
 	answers = slices.DeleteFunc(answers, func(a answer) bool {
-		if a.Name == finance && a.Outcome == history.Unknown {
+		if a.Name == finance && a.Outcome == oplog.Unknown {
 			inDoubt = append(inDoubt, a.Bank)
 		}
-		return a.Outcome != history.Committed
+		return a.Outcome != oplog.Committed
 	})
 	slices.SortFunc(answers, func(a, b answer) int { return int(a.Tx.Seqno) - int(b.Tx.Seqno) })
 	var holders []string // the banks that may hold it, once it is financed

@@ -13,7 +13,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/history"
+	"concordat/tests/robustness/oplog"
 	"concordat/tests/wan"
 )
 
@@ -63,7 +63,7 @@ type sample struct {
 // answer is a user's call with its result, or an event that the user got.
 type answer struct {
 	Name string
-	history.Op
+	oplog.Op
 	// End is when the user was done with the call, also with one that failed.
 	End time.Duration
 	// Tx is the transaction that the answer names. For an event it is the one in the proof.
@@ -104,7 +104,7 @@ type recording struct {
 	episodes []episode
 	samples  []sample
 	answers  []answer
-	ledger   *history.Ledger
+	ledger   *oplog.Ledger
 }
 
 func (r records) read(t *testing.T) *recording {
@@ -113,7 +113,7 @@ func (r records) read(t *testing.T) *recording {
 		episodes: readLines[episode](t, r.path(episodesFile)),
 		samples:  readLines[sample](t, r.path(samplesFile)),
 		answers:  readLines[answer](t, r.path(answersFile)),
-		ledger:   fixture.Must(history.ReadLedger(r.path(ledgerDir)))(t),
+		ledger:   fixture.Must(oplog.ReadLedger(r.path(ledgerDir)))(t),
 	}
 }
 

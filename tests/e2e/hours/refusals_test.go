@@ -16,7 +16,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/history"
+	"concordat/tests/robustness/oplog"
 )
 
 func TestTheTrendRuleRefusesLeaksAndAcceptsNoise(t *testing.T) {
@@ -74,7 +74,7 @@ var paddedPart = strings.Repeat("0", 4096)
 // of the rival has one of the first minutes.
 func soundRecording() *recording {
 	r := &recording{
-		plan: plan{Duration: 2 * time.Hour}, ledger: new(history.Ledger),
+		plan: plan{Duration: 2 * time.Hour}, ledger: new(oplog.Ledger),
 		episodes: []episode{{Name: "a fault", End: time.Minute, IsFault: true}, {Name: wholeRun}},
 	}
 	for i, act := range slices.Concat(acts, lastActs) {
@@ -90,7 +90,7 @@ func soundRecording() *recording {
 	}
 	commit := func(key, value string) ledger.TxID {
 		id := appendEntry()
-		r.ledger.Changes = append(r.ledger.Changes, history.Change{ID: id, Key: key, Value: value})
+		r.ledger.Changes = append(r.ledger.Changes, oplog.Change{ID: id, Key: key, Value: value})
 		return id
 	}
 	for minute := range 120 {
@@ -102,7 +102,7 @@ func soundRecording() *recording {
 				})
 			}
 		}
-		add := func(name string, id ledger.TxID, op history.Op) {
+		add := func(name string, id ledger.TxID, op oplog.Op) {
 			at += time.Second
 			op.Call, op.Answer, op.Return = at, at+1, at+1
 			r.answers = append(r.answers, answer{Name: name, Op: op, Tx: id, End: at + 1})
@@ -110,18 +110,18 @@ func soundRecording() *recording {
 		const key = orderedPrefix + "0"
 		ordered := commit(key, value)
 		add(order, ordered,
-			history.Op{Kind: history.Write, Key: key, Value: value, Outcome: history.Committed})
-		add(event, commit(deliveredPrefix+"0", value), history.Op{Got: value})
+			oplog.Op{Kind: oplog.Write, Key: key, Value: value, Outcome: oplog.Committed})
+		add(event, commit(deliveredPrefix+"0", value), oplog.Op{Got: value})
 		commit(minuteRegister, value)
-		add(writeBeside, ordered, history.Op{Outcome: history.Committed})
+		add(writeBeside, ordered, oplog.Op{Outcome: oplog.Committed})
 		ofInvoices := map[string]string{finance: financedNow, checkInvoice: heldByOther}
 		for _, call := range calls {
 			if got, ok := ofInvoices[call.name]; ok {
-				op := history.Op{Key: fmt.Sprint("invoice ", minute), Got: got, Outcome: history.Committed}
+				op := oplog.Op{Key: fmt.Sprint("invoice ", minute), Got: got, Outcome: oplog.Committed}
 				add(call.name, appendEntry(), op)
 				r.last(call.name).Bank = "the bank that says " + got
 			} else if call.name != order {
-				add(call.name, ordered, history.Op{Kind: history.ReadLatest, Key: key, Got: value})
+				add(call.name, ordered, oplog.Op{Kind: oplog.ReadLatest, Key: key, Got: value})
 			}
 		}
 	}
@@ -139,21 +139,21 @@ func (r *recording) last(name string) *answer {
 }
 
 func (r *recording) dropChange(key, value string) {
-	r.ledger.Changes = slices.DeleteFunc(r.ledger.Changes, func(c history.Change) bool {
+	r.ledger.Changes = slices.DeleteFunc(r.ledger.Changes, func(c oplog.Change) bool {
 		return c.Key == key && c.Value == value
 	})
 }
 
 func TestTheVerdictAcceptsASoundRun(t *testing.T) {
 	r := soundRecording()
-	r.answers = append(r.answers, answer{Name: "swap", Op: history.Op{Error: "in a fault"}, End: 1})
-	r.last(finance).Outcome = history.Unknown // it may have financed the invoice
+	r.answers = append(r.answers, answer{Name: "swap", Op: oplog.Op{Error: "in a fault"}, End: 1})
+	r.last(finance).Outcome = oplog.Unknown // it may have financed the invoice
 	fixture.SlicesEqual(t, judge(r).failures, nil)
 }
 
 func TestAnAnswerMayNotNameTheHolder(t *testing.T) {
 	const status = `{"invoice": "a/1", "status": "financed"`
-	a := &answer{Name: checkInvoice, Op: history.Op{Key: "a/1"}}
+	a := &answer{Name: checkInvoice, Op: oplog.Op{Key: "a/1"}}
 	fixture.Returns(readInvoice(a, []byte(status+"}")))(t, heldByOther)
 	for _, body := range []string{
 		status + `, "bank": "bob"}`, `{"error": {"message": "a/1 is already financed, by bob."}}`,
@@ -165,15 +165,15 @@ func TestAnAnswerMayNotNameTheHolder(t *testing.T) {
 func TestTheVerdictRefuses(t *testing.T) {
 	for want, spoil := range map[string]func(*recording){
 		"was reported Committed; the ledger has": func(r *recording) { r.dropChange("ordered-0", "7") },
-		"was reported Invalid":                   func(r *recording) { r.last(order).Outcome = history.Invalid },
+		"was reported Invalid":                   func(r *recording) { r.last(order).Outcome = oplog.Invalid },
 		"which no client sent":                   func(r *recording) { r.ledger.Changes[0].Value = "invented" },
 		"not linearizable":                       func(r *recording) { r.last("linearizable read").Got = "7" },
 		`the ledger says "0"`:                    func(r *recording) { r.last(staleRead).Tx = tx(1) },
 		`the ledger says "1"`:                    func(r *recording) { r.last(provedRead).Tx = tx(6) },
 		"2.999 was reported Committed": func(r *recording) {
-			*r.last("old receipt") = answer{Op: history.Op{Outcome: history.Committed}, Tx: tx(999)}
+			*r.last("old receipt") = answer{Op: oplog.Op{Outcome: oplog.Committed}, Tx: tx(999)}
 		},
-		"and its retry with":  func(r *recording) { r.last(order).Replay = &history.Replay{ID: tx(1)} },
+		"and its retry with":  func(r *recording) { r.last(order).Replay = &oplog.Replay{ID: tx(1)} },
 		"scheduled never ran": func(r *recording) { r.dropChange("delivered-0", "7") },
 		"for which no job waited": func(r *recording) {
 			r.ledger.Changes = append(r.ledger.Changes, r.ledger.Changes[1])
@@ -199,7 +199,7 @@ func TestTheVerdictRefuses(t *testing.T) {
 		"a timeout beside a ballot": func(r *recording) {
 			at := r.episodes[5].Begin
 			r.answers = append(r.answers,
-				answer{Op: history.Op{Call: at, Error: "a timeout beside a ballot"}, End: at + 1})
+				answer{Op: oplog.Op{Call: at, Error: "a timeout beside a ballot"}, End: at + 1})
 		},
 		"119 is financed by this call":    func(r *recording) { r.last(checkInvoice).Got = financedNow },
 		"119 is financed by this bank":    func(r *recording) { r.last(checkInvoice).Got = heldBySelf },

@@ -12,7 +12,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/tests/robustness/history"
+	"concordat/tests/robustness/oplog"
 )
 
 // minTrendDuration is the shortest run whose trends count. In the first hour caches fill.
@@ -82,7 +82,7 @@ func (v *verdict) judgeActs(r *recording) {
 				v.fail("%s, at %s: nothing shows that it took place", e.Name, at)
 			}
 			if !slices.ContainsFunc(r.answers, func(a answer) bool {
-				return a.Name == writeBeside && a.Outcome == history.Committed &&
+				return a.Name == writeBeside && a.Outcome == oplog.Committed &&
 					a.Call >= e.Begin && a.End <= e.End
 			}) {
 				v.fail("%s, at %s: no write committed meanwhile", e.Name, at)

@@ -18,7 +18,7 @@ import (
 	"concordat/js-apps/onnx/protocol"
 	"concordat/node/app"
 	"concordat/node/tools/develop/sandbox"
-	"concordat/tests/apps/loans"
+	"concordat/tests/apps/goloans"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 		if os.Getenv(nativeEnv) != "" {
 			app.Main("loans", func(a *app.App) error {
 				a.Handle("POST", "/ask", inferInGo, app.Auth(app.UserCert))
-				return loans.Build(a)
+				return goloans.Build(a)
 			})
 		}
 	})

@@ -1,7 +1,7 @@
 //go:build integration
 
-// Package logging sends the same requests to the logging application in Go (tests/apps/logging) and
-// to the one in JavaScript (js-apps/logging), on real services of one node and of three, and
+// Package logging sends the same requests to the logging application in Go (tests/apps/gologging)
+// and to the one in JavaScript (js-apps/logging), on real services of one node and of three, and
 // expects the same responses. Where they differ, the list of requests says how, and why.
 package logging
 
@@ -13,7 +13,7 @@ import (
 
 	"concordat/ledger/keys"
 	"concordat/node/app"
-	"concordat/tests/apps/logging"
+	"concordat/tests/apps/gologging"
 	"concordat/tests/e2e/apicheck"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
@@ -25,7 +25,7 @@ const nativeEnv = "IN_GO"
 func TestMain(m *testing.M) {
 	service.Main(m, func() {
 		if os.Getenv(nativeEnv) != "" {
-			app.Main("logging", logging.Build)
+			app.Main("logging", gologging.Build)
 		}
 	})
 }

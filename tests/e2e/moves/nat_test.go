@@ -14,7 +14,7 @@ import (
 
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/proxy"
+	"concordat/tests/robustness/netproxy"
 )
 
 // router forwards an organisation's ports for everybody but the processes in its folder.
@@ -43,7 +43,7 @@ func (r *router) isDropped(c net.Conn) bool {
 			inside = append(inside, pid)
 		}
 	}
-	return r.isOff.Load() || proxy.IsDialedBy(c, inside)
+	return r.isOff.Load() || netproxy.IsDialedBy(c, inside)
 }
 
 const balancer = "ledger.example.com"

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 	"concordat/tests/service"
 )
 
@@ -19,7 +19,7 @@ func TestADamagedLedgerFailsTheAudit(t *testing.T) {
 	root := filepath.Dir(n.Dir)
 	fixture.Check(t, service.AuditLedgers(root))
 
-	first := fixture.Find(t, cluster.LedgerDir(n), "ledger_1-*")[0]
+	first := fixture.Find(t, testcluster.LedgerDir(n), "ledger_1-*")[0]
 	fixture.Check(t, os.Chmod(first, 0o644))
 	flipByte(t, first)
 	fixture.Fails(t, service.AuditLedgers(root), "the audit of")

@@ -13,7 +13,7 @@ import (
 
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 	"concordat/tests/service"
 )
 
@@ -55,13 +55,13 @@ func (w *testService) replace(old *sandbox.Node, prepare func(dir string)) *sand
 func (w *testService) auditLedgers() {
 	w.Helper()
 	for _, n := range w.Nodes() {
-		service.Verify(w, w.File("service_cert.pem"), cluster.LedgerDir(n))
+		service.Verify(w, w.File("service_cert.pem"), testcluster.LedgerDir(n))
 	}
 }
 
 func (w *testService) copyLedger(from *sandbox.Node, dir string) {
 	w.Helper()
-	fixture.Check(w, cluster.CopyLedger(from, dir))
+	fixture.Check(w, testcluster.CopyLedger(from, dir))
 }
 
 func TestNodesDieAndAreReplaced(t *testing.T) {
@@ -295,13 +295,13 @@ func TestAllNodesAreReplaced(t *testing.T) {
 		w.Replace(old)
 		w.waitRemovable(old)
 		w.Kill(old)
-		fixture.Check(t, os.RemoveAll(cluster.LedgerDir(old)))
+		fixture.Check(t, os.RemoveAll(testcluster.LedgerDir(old)))
 	}
 	last := w.All()[5]
-	if first, err := filepath.Glob(filepath.Join(cluster.LedgerDir(last),
+	if first, err := filepath.Glob(filepath.Join(testcluster.LedgerDir(last),
 		"ledger_1-*")); err != nil || len(first) != 1 {
 		t.Errorf("no node has the beginning of the ledger: %v, %v\n%s", first, err, w.NodeLog(last))
 	}
-	service.Verify(t, w.File("service_cert.pem"), cluster.LedgerDir(last))
+	service.Verify(t, w.File("service_cert.pem"), testcluster.LedgerDir(last))
 	w.ReadAll()
 }

@@ -38,7 +38,7 @@ func TestBothProgramsServeInOneService(t *testing.T) {
 
 // With the tag nodeonly, an application in Go serves its endpoints and has no tools.
 func TestANodeOnlyApplicationServes(t *testing.T) {
-	program := engine.Build(t, "./tests/apps/loans/cmd/loans", "-tags=nodeonly")
+	program := engine.Build(t, "./tests/apps/goloans/cmd/loans", "-tags=nodeonly")
 	tool := exec.CommandContext(t.Context(), program, "keygen", "--help")
 	out, _ := tool.CombinedOutput()
 	fixture.Equal(t, tool.ProcessState.ExitCode(), 2, "exit code of a tool:", string(out))

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"concordat/node/app"
-	"concordat/tests/apps/logging"
+	"concordat/tests/apps/gologging"
 	"concordat/tests/apps/programmability"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 	service.Main(m, func() {
 		switch os.Getenv(programEnv) {
 		case "logging":
-			app.Main("logging", logging.Build)
+			app.Main("logging", gologging.Build)
 		case "programmability":
 			app.Main("programmability", programmability.Build)
 		}

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"concordat/tests/e2e/founding/orgs"
-	"concordat/tests/robustness/proxy"
+	"concordat/tests/robustness/netproxy"
 )
 
 // network is a firewall in front of the ports of all nodes.
@@ -54,5 +54,5 @@ func (n *network) isDropped(c net.Conn) bool {
 	n.mu.Lock()
 	pids, isBlocked := n.pids, slices.Contains(n.addresses, c.LocalAddr().String())
 	n.mu.Unlock()
-	return isBlocked && proxy.IsDialedBy(c, pids)
+	return isBlocked && netproxy.IsDialedBy(c, pids)
 }

@@ -28,7 +28,7 @@ import (
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/revision"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 	"concordat/tests/service"
 )
 
@@ -214,7 +214,7 @@ func testFailover(m market) {
 }
 
 func testLedger(m market) {
-	dir, cert := cluster.LedgerDir(m.Leader()), m.Cert()
+	dir, cert := testcluster.LedgerDir(m.Leader()), m.Cert()
 	m.Stop()
 	x := fixture.Must(explorer.Open(m.Context(),
 		explorer.Options{Ledger: []string{dir}, ServiceCert: cert}))(m)

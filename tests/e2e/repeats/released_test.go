@@ -18,7 +18,7 @@ import (
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/engine"
 	"concordat/tests/revision"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 	"concordat/tests/service"
 )
 
@@ -146,7 +146,7 @@ func TestAConfidentialAppGetsCompactRowsOnlyWithoutTheSixthRelease(t *testing.T)
 	r.expectReplays(n, "before", "beside", "after")
 
 	private := map[ledger.Seqno]int{}
-	files := fixture.Must(chunk.OpenDir(cluster.LedgerDir(primary)))(t)
+	files := fixture.Must(chunk.OpenDir(testcluster.LedgerDir(primary)))(t)
 	fixture.Check(t, files.Walk(r.first["beside"].TxID().Seqno, func(item chunk.Item) error {
 		private[item.Seqno] = len(fixture.Must(ledger.ParseEntry(item.Raw))(t).Sealed)
 		return nil

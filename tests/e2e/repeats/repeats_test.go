@@ -24,7 +24,7 @@ import (
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 	"concordat/tests/service"
 )
 
@@ -72,7 +72,7 @@ func TestThreeNodes(t *testing.T) {
 
 	s.Stop()
 	var stored []byte
-	for _, path := range fixture.Find(t, cluster.LedgerDir(s.All()[0]), "ledger_*") {
+	for _, path := range fixture.Find(t, testcluster.LedgerDir(s.All()[0]), "ledger_*") {
 		stored = append(stored, fixture.File(t, path)...)
 	}
 	fixture.Equal(t, bytes.Contains(stored, []byte("public:js")), true, "public writes show")

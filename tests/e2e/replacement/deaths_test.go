@@ -14,9 +14,9 @@ import (
 	"concordat/ledger"
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
-	"concordat/tests/robustness/history"
-	"concordat/tests/robustness/load"
+	"concordat/tests/robustness/oplog"
+	"concordat/tests/robustness/testcluster"
+	"concordat/tests/robustness/workload"
 	"concordat/tests/service"
 )
 
@@ -28,8 +28,8 @@ func TestEachPlaceDiesTwice(t *testing.T) {
 	w.Pass(service.Action{Name: "set_node_replacement", Args: service.Args{
 		"silent_seconds": 3, "settle_seconds": 1, "uses": 6,
 	}})
-	rec := history.NewRecorder()
-	l := &load.Clients{
+	rec := oplog.NewRecorder()
+	l := &workload.Clients{
 		Cluster: w.Cluster, Recorder: rec, Seed: 1, Count: 4, Keys: 5, Delay: 20 * time.Millisecond,
 	}
 	fixture.Check(t, l.Start(t.Context()))
@@ -58,8 +58,8 @@ func TestEachPlaceDiesTwice(t *testing.T) {
 
 // checkFinalState checks what is left after the load: three nodes that vote, each with everything
 // that a client was told is committed, and a history that auditors accept.
-func (w *testService) checkFinalState(nodes []*sandbox.Node, l *load.Clients,
-	rec *history.Recorder) {
+func (w *testService) checkFinalState(nodes []*sandbox.Node, l *workload.Clients,
+	rec *oplog.Recorder) {
 	w.Helper()
 	leader := w.Leader()
 	w.expectVoters(leader, nodes)
@@ -75,18 +75,18 @@ func (w *testService) checkFinalState(nodes []*sandbox.Node, l *load.Clients,
 	for _, n := range nodes {
 		fixture.Check(w, w.Client(n).WaitCommitted(ctx, last))
 		service.Wait(w, "a node that started from a snapshot gets what is before it", func() bool {
-			first, _ := filepath.Glob(filepath.Join(cluster.LedgerDir(n), "ledger_1-*"))
+			first, _ := filepath.Glob(filepath.Join(testcluster.LedgerDir(n), "ledger_1-*"))
 			return len(first) > 0
 		})
 	}
 	w.Stop()
 	for _, n := range nodes {
-		final := fixture.Must(history.ReadLedger(cluster.LedgerDir(n)))(w)
-		fixture.NoError(w, history.Check(rec.History(), final, service.Timeout),
+		final := fixture.Must(oplog.ReadLedger(testcluster.LedgerDir(n)))(w)
+		fixture.NoError(w, oplog.Check(rec.History(), final, service.Timeout),
 			"the ledger of node",
 			n.Index)
 	}
-	out := mustOutput(w, "ledger", "show", cluster.LedgerDir(nodes[0]), "--governance", "--replay")
+	out := mustOutput(w, "ledger", "show", testcluster.LedgerDir(nodes[0]), "--governance", "--replay")
 	if strings.Count(out, "took the seat of") != 6 || strings.Contains(out, "DISCREPANCY") {
 		w.Errorf("an auditor reads:\n%s", out)
 	}

@@ -15,7 +15,7 @@ import (
 	"concordat/governance/constitution"
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 	"concordat/tests/service"
 )
 
@@ -185,7 +185,7 @@ func TestNodesReplaceDeadOnes(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	w.checkQuotaExhausted()
-	out := mustOutput(t, "ledger", "show", cluster.LedgerDir(w.Nodes()[0]), "--governance",
+	out := mustOutput(t, "ledger", "show", testcluster.LedgerDir(w.Nodes()[0]), "--governance",
 		"--replay")
 	if strings.Count(out, "took the seat of") != 2 || strings.Contains(out, "DISCREPANCY") {
 		t.Errorf("an auditor reads:\n%s", out)

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 	"concordat/tests/service"
 )
 
@@ -22,7 +22,7 @@ func TestANodeWithJoinKeepsItsSeatWhenItStops(t *testing.T) {
 	next := w.startSuccessor()
 	w.Write(next, 1)
 	w.Stop()
-	out := mustOutput(w, "ledger", "show", cluster.LedgerDir(next), "--governance", "--replay")
+	out := mustOutput(w, "ledger", "show", testcluster.LedgerDir(next), "--governance", "--replay")
 	if !strings.Contains(out, "which was silent for") || strings.Contains(out, "DISCREPANCY") {
 		t.Errorf("an auditor reads:\n%s", out)
 	}

@@ -15,7 +15,7 @@ import (
 	"concordat/ledger/snapshot"
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 	"concordat/tests/service"
 )
 
@@ -25,11 +25,11 @@ import (
 func TestTheLedgerOfADeadNode(t *testing.T) {
 	for name, files := range map[string]func(w *testService, dead *sandbox.Node) string{
 		"as it lies there": func(_ *testService, dead *sandbox.Node) string {
-			return cluster.LedgerDir(dead)
+			return testcluster.LedgerDir(dead)
 		},
 		"from a backup": func(w *testService, dead *sandbox.Node) string {
 			backup := filepath.Join(w.TempDir(), "backup")
-			mustOutput(w, "backup", "run", backup, "--ledger", cluster.LedgerDir(dead),
+			mustOutput(w, "backup", "run", backup, "--ledger", testcluster.LedgerDir(dead),
 				"--service-cert", w.File("service_cert.pem"))
 			return filepath.Join(backup, "ledger")
 		},
@@ -73,7 +73,7 @@ func TestADamagedFileOfADeadNode(t *testing.T) {
 	w.waitRemovable(w.Replace(dead), dead)
 	w.Kill(dead)
 	given, files := w.Join(), w.TempDir()
-	fixture.Check(t, os.CopyFS(files, os.DirFS(cluster.LedgerDir(dead))))
+	fixture.Check(t, os.CopyFS(files, os.DirFS(testcluster.LedgerDir(dead))))
 	first := fixture.Must(filepath.Glob(filepath.Join(files, "ledger_1-*")))(t)[0]
 	good, bad := fixture.File(t, first), fixture.File(t, first)
 	bad[ledger.HeaderSize+8] ^= 1 // in the tag of the first entry

@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/snapshot"
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 	"concordat/tests/service"
 )
 
@@ -159,7 +159,7 @@ func (j *joinTest) pollUntilReady(url, tx string) (body string) {
 
 func (j *joinTest) firstSeqno(n *sandbox.Node) ledger.Seqno {
 	j.Helper()
-	return fixture.Must(chunk.OpenDir(cluster.LedgerDir(n)))(j).First()
+	return fixture.Must(chunk.OpenDir(testcluster.LedgerDir(n)))(j).First()
 }
 
 // A node joins after thousands of transactions without fetching them, then one with folders full of
@@ -201,7 +201,7 @@ func TestANodeJoinsFromASnapshot(t *testing.T) {
 		// a folder, not a file
 		fixture.Check(t, os.Mkdir(filepath.Join(folder, "snapshot_1200_1300.committed"), 0o755))
 		// from before and after the snapshot
-		fixture.Check(t, cluster.CopyLedger(j.node, dir))
+		fixture.Check(t, testcluster.CopyLedger(j.node, dir))
 	})
 	if s.Startup < name.Seqno || j.firstSeqno(n) != 1 {
 		t.Errorf("in spite of trouble the node starts at %d, its files with %d",
@@ -216,7 +216,7 @@ func TestANodeJoinsFromASnapshot(t *testing.T) {
 	n, s = j.join(func(dir string, config map[string]any) {
 		config["snapshots"].(map[string]any)["read_only_directory"] = filepath.Dir(good)
 		config["ledger"].(map[string]any)["read_only_directories"] =
-			[]any{cluster.LedgerDir(j.node)}
+			[]any{testcluster.LedgerDir(j.node)}
 		service.ConfigObject(config, "command", "join")["fetch_recent_snapshot"] = false
 	})
 	if s.Startup < name.Seqno || j.firstSeqno(n) != s.Startup+1 {

@@ -25,7 +25,7 @@ import (
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/notary"
 	"concordat/tests/fixture/snapshotfile"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 	"concordat/tests/service"
 )
 
@@ -95,7 +95,7 @@ func (w *testService) verifySnapshot(file string, name snapshot.Name) {
 	fixture.Must(s.Verify(w.Cert(), name, receipt.Options{}))(w)
 	var entries []*ledger.Entry
 	service.Wait(w, "the ledger has the evidence of "+name.String(), func() bool {
-		entries = service.Ledger(w, cluster.LedgerDir(w.node))
+		entries = service.Ledger(w, testcluster.LedgerDir(w.node))
 		return len(entries) >= int(name.Evidence)
 	})
 	evidence, _ := entries[name.Evidence-1].Public.Writes.Single(snapshot.EvidenceTable)
@@ -188,7 +188,7 @@ func (w *testService) checkChunkDownload(n *sandbox.Node) {
 	if !strings.HasPrefix(url, n.URL+"/node/ledger_chunk/ledger_1-") {
 		w.Fatalf("the first chunk is at %s", url)
 	}
-	want := fixture.File(w, cluster.LedgerDir(n), path.Base(url))
+	want := fixture.File(w, testcluster.LedgerDir(n), path.Base(url))
 	if r := w.send("GET", url).HasHeader("x-ms-ccf-ledger-chunk-name",
 		path.Base(url)); r.Body != string(want) {
 		w.Errorf("%s: %d bytes of %d", url, len(r.Body), len(want))

@@ -11,7 +11,7 @@ import (
 	"concordat/ledger/audit"
 	"concordat/ledger/chunk"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 	"concordat/tests/service"
 )
 
@@ -48,7 +48,7 @@ func TestPeriodicSnapshotsAndCleanup(t *testing.T) {
 	})
 
 	// Ledger files are removed once the archive has them, and no entry is missing.
-	here := cluster.LedgerDir(j.node)
+	here := testcluster.LedgerDir(j.node)
 	if n := j.firstSeqno(j.node); n != 1 {
 		t.Fatalf("without a copy the ledger begins with %d", n)
 	}

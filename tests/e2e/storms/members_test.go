@@ -9,7 +9,7 @@ import (
 
 	"concordat/node/client"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 	"concordat/tests/service"
 )
 
@@ -112,7 +112,7 @@ func (w *testService) startWriters() (done func()) {
 // replayGovernance runs all decisions again, from the files of a node.
 func (w *testService) replayGovernance() {
 	w.Helper()
-	if code, out := service.Run(w, "ledger", "show", cluster.LedgerDir(w.All()[0]),
+	if code, out := service.Run(w, "ledger", "show", testcluster.LedgerDir(w.All()[0]),
 		"--governance", "--replay"); code != 0 {
 		w.Errorf("exit code %d\n%s", code, out[max(0, len(out)-5000):])
 	}

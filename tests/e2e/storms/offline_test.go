@@ -15,7 +15,7 @@ import (
 	"concordat/ledger/share"
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 	"concordat/tests/service"
 )
 
@@ -130,7 +130,7 @@ func (b *offlineLedger) decryptEntry(e *ledger.Entry) (ledger.WriteSet, error) {
 func (s *storm) checkOffline(n *sandbox.Node, fence ledger.TxID) {
 	s.Helper()
 	s.audit(n)
-	b := readOfflineLedger(s, cluster.LedgerDir(n))
+	b := readOfflineLedger(s, testcluster.LedgerDir(n))
 	var members []*keys.EncryptionKey
 	var ids []string
 	for i, m := range s.members {
@@ -194,7 +194,7 @@ func (s *storm) compareWithResponses(n *sandbox.Node, values map[ledger.TxID]str
 func (s *storm) audit(n *sandbox.Node) {
 	s.Helper()
 	args := []string{
-		"ledger", "verify", cluster.LedgerDir(n),
+		"ledger", "verify", testcluster.LedgerDir(n),
 		"--service-cert", s.File("service_cert.pem"), "--output", "json",
 	}
 	for i := range s.members {

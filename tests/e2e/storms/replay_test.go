@@ -13,7 +13,7 @@ import (
 	"concordat/ledger/base/jsondoc"
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 )
 
 type proposalStep struct {
@@ -79,7 +79,7 @@ func readProposalHistories(b *offlineLedger) (map[string]*proposalHistory, error
 // replay checks every round with one node's ledger alone.
 func (v *voteStorm) replay(n *sandbox.Node, fence ledger.TxID) {
 	v.Helper()
-	b := readOfflineLedger(v, cluster.LedgerDir(n))
+	b := readOfflineLedger(v, testcluster.LedgerDir(n))
 	if len(b.entries) < int(fence.Seqno) {
 		v.Fatalf("node %d: its ledger ends at %d, before %s", n.Index, len(b.entries), fence)
 	}

@@ -11,8 +11,8 @@ import (
 	"concordat/node/attest/dcap"
 	"concordat/node/attest/fetch"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/tests/device"
 	"concordat/tests/fixture"
+	"concordat/tests/simdevice"
 )
 
 // TestFreshCollateralIsFetched: a node shows the collateral that it fetched when it started, which
@@ -24,7 +24,7 @@ func TestFreshCollateralIsFetched(t *testing.T) {
 	asked := 0
 	pccs := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		asked++
-		device.ServeCollateral(w, r, set)
+		simdevice.ServeCollateral(w, r, set)
 	}))
 	defer pccs.Close()
 	down := httptest.NewServer(http.NotFoundHandler())

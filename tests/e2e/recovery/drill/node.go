@@ -12,7 +12,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/tools/operate/nodeproc"
 	"concordat/tests/fixture"
-	"concordat/tests/robustness/cluster"
+	"concordat/tests/robustness/testcluster"
 	"concordat/tests/service"
 )
 
@@ -28,7 +28,7 @@ type Node struct {
 // CopyLedger copies the ledger files of a running node.
 func (n *Node) CopyLedger(to string) {
 	n.s.Helper()
-	n.s.failOnError(cluster.WhilePaused(n.PID(), func() error {
+	n.s.failOnError(testcluster.WhilePaused(n.PID(), func() error {
 		return os.CopyFS(to, os.DirFS(filepath.Join(n.Dir, "ledger")))
 	}))
 }
@@ -36,7 +36,7 @@ func (n *Node) CopyLedger(to string) {
 // Pause stops the node's process for a while.
 func (n *Node) Pause(d time.Duration) {
 	n.s.Helper()
-	n.s.failOnError(cluster.WhilePaused(n.PID(), func() error { time.Sleep(d); return nil }))
+	n.s.failOnError(testcluster.WhilePaused(n.PID(), func() error { time.Sleep(d); return nil }))
 }
 
 // WaitLog waits until the log has a text.
