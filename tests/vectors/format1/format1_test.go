@@ -42,8 +42,6 @@ type storedWrite struct {
 	COSE    []byte `json:"cose_receipt"`
 }
 
-func archivePath(name string) string { return filepath.Join("testdata", name+".zip") }
-
 // storedService is a stored service, in a folder of this test.
 type storedService struct {
 	*testing.T
@@ -53,7 +51,7 @@ type storedService struct {
 
 func extractService(t *testing.T, name string) *storedService {
 	t.Helper()
-	z := fixture.Must(zip.OpenReader(archivePath(name)))(t)
+	z := fixture.Must(zip.OpenReader(filepath.Join("testdata", name+".zip")))(t)
 	defer z.Close()
 	s := &storedService{T: t, dir: filepath.Join(t.TempDir(), "stored")}
 	fixture.Check(t, os.CopyFS(s.dir, z))
