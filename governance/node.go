@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"concordat/governance/features"
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
 	"concordat/ledger"
@@ -34,8 +33,9 @@ type Node struct {
 	// Unseal starts the recovery without shares, with a secret that this machine sealed for itself.
 	// If it fails it has written nothing. Nil: nothing was sealed.
 	Unseal func(tx *kv.Tx) error
-	// Releases tells what the nodes support. Nil: proposals are not checked against that.
-	Releases *features.Releases
+	// ChecksFeatures refuses a proposal that needs what a seat's program lacks. An audit leaves it
+	// off, since stored ledgers have decisions of primaries that did not check.
+	ChecksFeatures bool
 	// RestrictActions, if set, wraps the node's actions that the constitution reaches.
 	RestrictActions func(*kv.Tx, api.NodeActions) api.NodeActions
 	Rand            io.Reader

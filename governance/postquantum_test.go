@@ -9,7 +9,6 @@ import (
 	"concordat/governance"
 	"concordat/governance/auth"
 	"concordat/governance/constitution"
-	"concordat/governance/features"
 	"concordat/governance/preview"
 	"concordat/governance/tables"
 	"concordat/ledger"
@@ -84,9 +83,6 @@ func TestTheRuleWaitsForAllKeys(t *testing.T) {
 	fixture.Equal(t, w.postQuantumFrom(), newest.Start)
 	w.acceptActions(rekeyAction)
 	fixture.Equal(t, w.postQuantumFrom(), newest.Start)
-	w.put(func(tx *kv.Tx) {
-		fixture.Contains(t, strings.Join(features.Used(tx), " "), "hybrid_keys", "post_quantum")
-	})
 	fixture.Fails(t, w.tryAll(verifiable(true)), "allows no verifiable_shares")
 }
 

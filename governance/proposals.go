@@ -243,7 +243,10 @@ func (e *Engine) callResolve(ctx context.Context, tx *kv.Tx, p *Proposal, text s
 // besides tables.
 func (e *Engine) callApply(ctx context.Context, tx *kv.Tx, p *Proposal, text string,
 	node api.NodeActions) error {
-	gaps := e.Node.Releases.Gaps(tx)
+	var gaps *features.Gaps
+	if e.Node.ChecksFeatures {
+		gaps = features.FindGaps(tx)
+	}
 	_, err := e.callConstitution(ctx, tx, "apply", []any{text, p.ID}, node)
 	if s, ok := asScriptError(err); ok {
 		return cmp.Or(refuseIfNodeIsGone(tx, text, failureReason(s)),
@@ -253,10 +256,12 @@ func (e *Engine) callApply(ctx context.Context, tx *kv.Tx, p *Proposal, text str
 		return err
 	}
 	tables.RemoveEndedSeats(tx)
-	orgcert.RecordNaming(tx,
-		func() bool { return e.Node.Releases.AllSupport(tx, features.AlternativeNames) })
-	if why := e.Node.Releases.NewGap(tx, gaps); why != "" {
-		return newRefusal(FeatureNotSupported, "This proposal waits for the nodes: %s, which the service would use. This request was not recorded: repeat it when that seat has a newer program, and see `concordat upgrade plan`.", why)
+	orgcert.RecordNaming(tx)
+	if gaps == nil {
+		return nil
+	}
+	if why := gaps.NewGap(tx); why != "" {
+		return newRefusal(FeatureNotSupported, "This proposal waits for the nodes: %s. This request was not recorded: repeat it when that seat has a newer program, and see `concordat upgrade plan`.", why)
 	}
 	return nil
 }

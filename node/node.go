@@ -243,7 +243,7 @@ func (n *Node) initComponents() (err error) {
 	if n.cluster, err = cluster.New(n.clusterConfig()); err != nil {
 		return err
 	}
-	n.gov.Releases = n.cluster.Releases()
+	n.gov.ChecksFeatures = true
 	n.recovery.Cluster = n.cluster
 	n.readiness = n.newReadinessMonitor()
 	n.keyring = n.newKeyringKeeper()
@@ -347,7 +347,6 @@ func (n *Node) listenToPeers() {
 		Clock: func() any { return n.endpoints.Scheduler.Clock.Reading() },
 	})
 	n.goBackground(n.cluster.WatchCertificates)
-	n.goBackground(n.cluster.LearnReleases)
 }
 
 // reportFatal records the first reason why the node cannot go on, for Failed.

@@ -73,7 +73,6 @@ func (n operatorView) Service() *membership.Service {
 		PublicOnly: n.PublicOnly(), LastRecovered: n.LastRecovered(),
 		COSE:      &membership.COSESignatures{Issuer: s.cose.Issuer, Subject: s.cose.Subject},
 		Committed: n.state.Committed(), CaughtUp: n.cluster.CaughtUp,
-		Releases: n.cluster.Releases(),
 	}
 }
 

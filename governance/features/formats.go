@@ -19,7 +19,12 @@ func IsReadByAll(tx *kv.Tx, format string) bool {
 		(trial == nil || !slices.Contains(trial.Features, format)) {
 		return false
 	}
-	return new(Releases).AllSupport(tx, format)
+	for _, seat := range Seats(tx) {
+		if !slices.Contains(OfNode(seat).Features, format) {
+			return false
+		}
+	}
+	return true
 }
 
 // formatTables are those whose rows can change the result of IsReadByAll.

@@ -12,8 +12,7 @@ import (
 func TestAFormatIsWrittenOnlyWhileAllCanReadIt(t *testing.T) {
 	store := memory.Store(t)
 	isReadByAll := WatchFormat(store.Begin, CompactResponses)
-	own, sixth := newNode(nil, "new"), newNode(nil, "unknown")
-	sixth.CertificateSigningRequest = Support{"0.6.0", []string{"confidential"}}.Declare([]byte("PEM\n"))
+	own, sixth := newNode(current), newNode(tooOld)
 	sixth.NodeToNodeInterface = []byte(`{"bind_address":"other:1"}`)
 	seat := func(id string, n *tables.NodeInfo) func(*kv.Tx) error {
 		return func(tx *kv.Tx) error { return tables.Nodes.Put(tx, id, *n) }
@@ -30,7 +29,7 @@ func TestAFormatIsWrittenOnlyWhileAllCanReadIt(t *testing.T) {
 		want  bool
 	}{
 		{"a node of this version", seat("a", own), true},
-		{"one that declares nothing", seat("b", newNode(nil, "unknown")), false},
+		{"one that declares nothing", seat("b", newNode(undeclared)), false},
 		{"one of 0.6.0", seat("b", sixth), false},
 		{"its successor", seat("b", own), true},
 		{"an upgrade", func(tx *kv.Tx) error { return tables.Upgrading.Put(tx, tables.CodeUpgrade{}) }, false},

@@ -12,7 +12,7 @@ import (
 
 // The rule is that no feature in use may become unsupported, neither by a node that gets a seat nor
 // by a proposal. One that an earlier primary let in may stay so: to refuse its nodes would end a
-// service that ran. Nil Releases check nothing, as an audit must, since earlier primaries did not.
+// service that ran.
 
 // Seats returns the rows of the trusted nodes, and of the nodes whose seats are vacant.
 func Seats(tx *kv.Tx) map[string]*tables.NodeInfo {
@@ -30,120 +30,58 @@ func Seats(tx *kv.Tx) map[string]*tables.NodeInfo {
 	return seats
 }
 
-// AllSupport reports whether each seat is known to support a feature.
-func (r *Releases) AllSupport(tx *kv.Tx, feature string) bool {
-	if r == nil {
-		return true
-	}
-	for _, seat := range Seats(tx) {
-		if !slices.Contains(r.provenSupport(seat).Features, feature) {
-			return false
-		}
-	}
-	return true
-}
-
 // Gaps has the features in use that not all seats support.
 type Gaps struct {
-	seats map[string]*tables.NodeInfo
-	// Some seat lacks the certain ones. The possible ones add what one of an unknown release may
-	// lack.
-	certain, possible []string
+	seats   map[string]*tables.NodeInfo
+	lacking []string
 }
 
-// Gaps compares what a state uses with what its seats support.
-func (r *Releases) Gaps(tx *kv.Tx) (gaps Gaps) {
-	if r == nil {
-		return gaps
-	}
-	gaps.seats = Seats(tx)
+// FindGaps compares what a state uses with what its seats support.
+func FindGaps(tx *kv.Tx) *Gaps {
+	gaps := &Gaps{seats: Seats(tx)}
 	for _, seat := range gaps.seats {
-		support := r.Support(seat)
-		lacks := support.Lacks(tx)
-		gaps.certain = append(gaps.certain, lacks...)
-		if support.Version == "" {
-			lacks = Used(tx)
-		}
-		gaps.possible = append(gaps.possible, lacks...)
+		gaps.lacking = append(gaps.lacking, OfNode(seat).Lacks(tx)...)
 	}
 	return gaps
 }
 
-// NewGap names a seat that lacks a feature which was not among the gaps before, "" if none does.
-func (r *Releases) NewGap(tx *kv.Tx, before Gaps) string {
-	if r == nil {
-		return ""
-	}
-	seats := Seats(tx)
+// NewGap names a seat of a later state that lacks a feature which is not among the gaps, or a new
+// seat whose program is too old. It returns "" if there is none.
+func (g *Gaps) NewGap(tx *kv.Tx) string {
+	seats, excused := Seats(tx), Support{Features: g.lacking}
 	for _, id := range slices.Sorted(maps.Keys(seats)) {
-		if why := r.newGapOfSeat(tx, id, seats[id], before); why != "" {
-			return why
+		if g.seats[id] == nil && DeclaresTooOld(seats[id]) {
+			return TooOldError{"node " + id}.Error()
 		}
-	}
-	return ""
-}
-
-// newGapOfSeat asks a node for its release if that is unknown and matters. A seat whose node does
-// not run cannot answer and misreads nothing, so it counts as one of Release4, unless it is new.
-func (r *Releases) newGapOfSeat(tx *kv.Tx, id string, n *tables.NodeInfo, before Gaps) string {
-	isNew, excused := before.seats[id] == nil, Support{Features: before.possible}
-	if isNew {
-		excused.Features = before.certain
-	}
-	findLacks := func(s Support) []string {
-		return excused.Without(withWayBack(tx, n, s).Lacks(tx))
-	}
-	unproven := findLacks(r.provenSupport(n))
-	if len(unproven) == 0 {
-		return ""
-	}
-	mustAnswer := r.Support(n).Version == "" && (r.probeRelease(id) || isNew)
-	support := r.Support(n)
-	if lacks := findLacks(support); len(lacks) > 0 {
-		return fmt.Sprintf("the program of node %s lacks %s", id, Describe(lacks))
-	}
-	if mustAnswer && support.Version == "" {
-		return fmt.Sprintf("node %s has not answered which release it runs, and may lack %s", id,
-			Describe(unproven))
+		if lacks := excused.Without(withWayBack(tx, seats[id]).Lacks(tx)); len(lacks) > 0 {
+			return fmt.Sprintf("the program of node %s lacks %s, which the service would use", id,
+				Describe(lacks))
+		}
 	}
 	return ""
 }
 
 // SeatRefusal says why a node's program gets no seat, "" if it may have one.
-func (r *Releases) SeatRefusal(tx *kv.Tx, n *tables.NodeInfo) string {
-	if r == nil {
-		return ""
+func SeatRefusal(tx *kv.Tx, n *tables.NodeInfo) string {
+	if DeclaresTooOld(n) {
+		return TooOldError{"its program"}.Error()
 	}
-	own := r.provenSupport(n)
-	lacks := withWayBack(tx, n, own).Lacks(tx)
+	own := withWayBack(tx, n)
+	lacks := own.Lacks(tx)
+	if len(lacks) > 0 {
+		lacks = Support{Features: FindGaps(tx).lacking}.Without(lacks)
+	}
 	if len(lacks) == 0 {
 		return ""
-	}
-	for _, seat := range Seats(tx) {
-		has := r.provenSupport(seat).Features
-		lacks = slices.DeleteFunc(lacks,
-			func(name string) bool { return !slices.Contains(has, name) })
-	}
-	switch {
-	case len(lacks) == 0:
-		return ""
-	case own.Version == "":
-		return "it declares no features, and has not answered which release it runs: wait, or start a newer program"
 	}
 	return fmt.Sprintf("its program, %.40q, lacks %s, which the service uses: start a newer program",
 		own.Version, Describe(lacks))
 }
 
-// provenSupport assumes nothing about a node whose release is unknown.
-func (r *Releases) provenSupport(n *tables.NodeInfo) Support {
-	if s := r.Support(n); s.Version != "" {
-		return s
-	}
-	return Support{}
-}
-
-// withWayBack adds, for the old code of an upgrade, the features with which that ran the service.
-func withWayBack(tx *kv.Tx, n *tables.NodeInfo, s Support) Support {
+// withWayBack returns what a node supports. For the old code of an upgrade it adds the features
+// with which that ran the service.
+func withWayBack(tx *kv.Tx, n *tables.NodeInfo) Support {
+	s := OfNode(n)
 	if u, trial := tables.ReadUpgrade(tx); trial != nil && u.IsOld(n) {
 		s.Features = slices.Concat(s.Features, trial.Features)
 	}

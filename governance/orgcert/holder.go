@@ -30,8 +30,8 @@ type holder []attribute
 
 // RecordNaming fixes the naming of each organisation whose authority tx sets or removes, unless
 // that is fixed already. Accounts are permanent, so a name that has had an authority keeps the
-// naming of 0.5.0. So does a new one unless isSupported: all nodes must give the same accounts.
-func RecordNaming(tx *kv.Tx, isSupported func() bool) {
+// naming of 0.5.0, which its stored accounts have.
+func RecordNaming(tx *kv.Tx) {
 	written, _ := tx.WriteSet().Map(tables.OrgAuthoritiesTable)
 	names := slices.Clone(written.Removes)
 	for _, w := range written.Writes {
@@ -42,7 +42,7 @@ func RecordNaming(tx *kv.Tx, isSupported func() bool) {
 		exists := tx.Map(tables.OrgAuthoritiesTable).Has(name)
 		switch {
 		case tables.OrgNaming.Has(tx, string(name)):
-		case existed || exists && !isSupported():
+		case existed:
 			tables.OrgNaming.Put(tx, string(name), []byte(tables.NamingBySubject))
 		case exists:
 			tables.OrgNaming.Put(tx, string(name), []byte(tables.NamingByAlternativeName))

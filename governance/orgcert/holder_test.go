@@ -63,7 +63,9 @@ func TestAlternativeNamesNameAHolderWithoutACommonName(t *testing.T) {
 func TestAccountsOfAnEarlierAuthorityNeverChange(t *testing.T) {
 	for what, vote := range map[string]func(*kv.Tx){
 		"a primary of 0.5.0": func(*kv.Tx) {},
-		"a backup of 0.5.0":  func(tx *kv.Tx) { RecordNaming(tx, func() bool { return false }) },
+		"a later one beside a node of 0.5.0": func(tx *kv.Tx) {
+			tables.OrgNaming.Put(tx, "east", []byte(tables.NamingBySubject))
+		},
 	} {
 		for _, isRemoved := range []bool{false, true} {
 			w, root := newWorld(t), pki.CA(t, "east", nil)
@@ -77,7 +79,7 @@ func TestAccountsOfAnEarlierAuthorityNeverChange(t *testing.T) {
 			if isRemoved {
 				fixture.Check(t, w.update(func(tx *kv.Tx) error {
 					tables.OrgAuthorities.Delete(tx, "east")
-					RecordNaming(tx, func() bool { return true })
+					RecordNaming(tx)
 					return nil
 				}))
 			}

@@ -59,7 +59,7 @@ func (w *world) vote(name string, certs ...*pki.Identity) error {
 	}
 	return w.update(func(tx *kv.Tx) error {
 		fixture.Check(w, tables.OrgAuthorities.Put(tx, name, string(text)))
-		RecordNaming(tx, func() bool { return true })
+		RecordNaming(tx)
 		return CheckVote(tx, name, now)
 	})
 }

@@ -79,7 +79,7 @@ func newStandInNode(of *governance.Node) (*governance.Node, error) {
 	}
 	return &governance.Node{
 		ServiceKey: key, Secrets: chain, Rekeys: &governance.Rekeys{Secrets: chain},
-		Rand: of.Rand, Now: of.Now, Releases: of.Releases,
+		Rand: of.Rand, Now: of.Now, ChecksFeatures: of.ChecksFeatures,
 	}, nil
 }
 

@@ -57,20 +57,6 @@ func (r *dryRun) checkCoveredUsers() {
 	}
 }
 
-// SharedAccounts: a new organisation would get the naming of 0.5.0 for good.
-const SharedAccounts = "SharedAccounts"
-
-func (r *dryRun) checkCallerNaming() {
-	written, _ := r.Tx.WriteSet().Map(tables.OrgNamingTable)
-	for _, w := range written.Writes {
-		_, isKnown := r.Tx.Map(tables.OrgAuthoritiesTable).Before(w.Key)
-		if !isKnown && string(w.Value) == tables.NamingBySubject {
-			r.warn(SharedAccounts, "A seat has a program before 0.6.0. So those callers of %s that differ only in their alternative names, as SPIRE's workloads may, would share one account for good. If it has such callers, finish the upgrade before this vote.",
-				action.FormatName(string(w.Key)))
-		}
-	}
-}
-
 // authorityCerts returns nothing for a row that is absent, or unreadable, which fails the vote.
 func authorityCerts(row []byte) []*x509.Certificate {
 	var text string

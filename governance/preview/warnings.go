@@ -287,7 +287,6 @@ func (r *dryRun) checkCertificates(after *stateSummary) {
 	}
 	r.checkRenewedUsers()
 	r.checkCoveredUsers()
-	r.checkCallerNaming()
 }
 
 // checkRenewedUsers warns of a renewal that locks its user out.

@@ -40,7 +40,7 @@ func (u *CodeUpgrade) Days() int {
 }
 
 // UpgradeTrialTable is Concordat's own. The primary keeps its row during an upgrade. It is internal
-// because followers of 0.4.0, to which operators may go back, refuse other writes without a vote.
+// because no vote writes it.
 const UpgradeTrialTable = internal + "concordat.upgrade_trial"
 
 // Trial is the handle of UpgradeTrialTable.

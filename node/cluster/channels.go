@@ -28,9 +28,7 @@ type Channels struct {
 	// changed wakes syncPeers.
 	changed chan struct{}
 	// stopping is set once this node was told to stop. Its responses to pings say so.
-	stopping atomic.Bool
-	// releases are those of the nodes that declare no features.
-	releases  features.Releases
+	stopping  atomic.Bool
 	agreedNow func() (time.Time, error) // see UseAgreedClock
 
 	mu   sync.Mutex
@@ -60,9 +58,10 @@ func (c *Channels) admitPeer(r *channel.Remote) (peer.Level, error) {
 	defer tx.Release()
 	level, err := membership.Admit(tx, c.cfg.Verifiers,
 		&membership.Peer{NodeID: r.NodeID, SPKI: r.SPKI, Evidence: evidence})
+	m, hasRow := c.nodes.MembersAt(tx).ByID(r.NodeID)
 	switch {
 	case err != nil:
-		if m, ok := c.nodes.MembersAt(tx).ByID(r.NodeID); ok && m.Row.Status == tables.NodeRetired {
+		if hasRow && m.Row.Status == tables.NodeRetired {
 			if peer.IsOutgoingCall(r) { // this node copies the ledger from it: see sourceAddresses
 				return peer.LevelPending, nil
 			}
@@ -72,6 +71,9 @@ func (c *Channels) admitPeer(r *channel.Remote) (peer.Level, error) {
 			return peer.LevelNone, err
 		}
 		return peer.LevelNone, fmt.Errorf("%w: %w", channel.ErrUnknown, err)
+	case hasRow && features.RunsTooOld(&m.Row): // a primary of the previous release has let it in
+		return peer.LevelNone, fmt.Errorf("%w: %w", channel.ErrForbidden,
+			features.TooOldError{Subject: "node " + r.NodeID})
 	case level == membership.Voter:
 		return peer.LevelVoter, nil
 	case level == membership.Pending:

@@ -51,7 +51,7 @@ const minVotersToSpareOne = 3
 func (c *Cluster) countStaying(ctx context.Context, voters []string, enough int) (staying int) {
 	ctx, timer := silence.WithTimeout(ctx, quorumCheckTimeout)
 	defer timer.Stop()
-	known := c.cfg.Ledger().Health().Peers // the primary finds stalls of older nodes too
+	known := c.cfg.Ledger().Health().Peers
 	stays := make(chan bool, len(voters))
 	for _, id := range voters {
 		go func() { // ends with ctx
@@ -94,8 +94,7 @@ func (c *Channels) pingNode(ctx context.Context, nodeID string,
 	}
 	response, err := call(ctx, a, peer.KindPing, nil)
 	if _, refused := errors.AsType[*peer.RemoteError](err); refused {
-		// An older release knows no ping, and a joining node may not know this one yet.
-		return !isUnknownCall(err), nil
+		return true, nil // a joining node may not know this one yet
 	}
 	return len(response) > 0, err
 }

@@ -35,6 +35,6 @@ func (c *Cluster) observeNodes() membership.Observation {
 		Silent: silent, Acked: acked, ElectionTimeout: c.cfg.ElectionTimeout,
 		Ready:        func(id string) bool { return c.CanVote(peer.RaftID(id)) },
 		JoinVerifier: c.cfg.JoinVerifiers, PeerVerifier: c.cfg.Verifiers, Stopped: c.stoppedNodes(),
-		Releases: c.Releases(), AgreedNow: c.agreedNow,
+		AgreedNow: c.agreedNow,
 	}
 }

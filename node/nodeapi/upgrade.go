@@ -17,9 +17,9 @@ type Upgrade struct {
 	SeatsLeft []string `json:"seats_left,omitempty"`
 	// Unlisted is set if members have removed the new code since.
 	Unlisted bool `json:"unlisted,omitempty"`
-	// TrialEnds is present once all seats have moved. Nodes of 0.4.0 tell nothing from here on.
+	// TrialEnds is present once all seats have moved.
 	TrialEnds time.Time `json:"trial_ends,omitzero"`
-	// Features are those in use.
+	// Features are those in use that a program may lack.
 	Features []string `json:"features,omitempty"`
 	// Nodes has the trusted nodes and the vacant seats whose programs are known.
 	Nodes []SeatProgram `json:"nodes,omitempty"`

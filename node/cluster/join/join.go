@@ -27,6 +27,7 @@ import (
 	"strings"
 	"time"
 
+	"concordat/governance/features"
 	"concordat/ledger/base/dial"
 	"concordat/ledger/base/retry"
 	"concordat/ledger/base/silence"
@@ -113,6 +114,7 @@ func Run(ctx context.Context, c Config) (*Response, error) {
 //	5xx, or no connection     retry at the next node
 //	address conflict          retry, up to maxAddressConflicts times
 //	other 4xx, TLS failure    Run returns an error
+//	a node is too old         Run returns an error, and has not asked to join
 //
 // An error from one of the fallbacks never ends Run, because the operator did not name that node.
 // Nor does a TLS failure after a redirect, or one at a target that may only have started again.
@@ -137,7 +139,7 @@ func newJoinClient(c Config) *joinClient {
 
 func newHTTPClient(c *Config) *http.Client {
 	transport := &http.Transport{DialContext: dial.Context, TLSClientConfig: &tls.Config{
-		// in older versions the server chooses the kind of digest that is signed
+		// in older versions of TLS the server chooses the kind of digest that is signed
 		RootCAs: c.Roots, Certificates: []tls.Certificate{c.Identity},
 		MinVersion: tls.VersionTLS13,
 	}, ForceAttemptHTTP2: true} // if the interface speaks it, as the handshake tells
@@ -155,6 +157,15 @@ func (c *joinClient) sendRequest(ctx context.Context) (*Response, error) {
 		bytes.NewReader(c.Request))
 	if err != nil {
 		return nil, fmt.Errorf("command.join.target_rpc_address: %w", err)
+	}
+	if !c.isKnown { // an older primary would let this node in
+		err := CheckReleases(ctx, c.getIfServed)
+		if _, isTooOld := errors.AsType[features.TooOldError](err); isTooOld {
+			return nil, fmt.Errorf("joining at %s: %w", c.target, err)
+		}
+		if err != nil {
+			return nil, c.handleTransportError(ctx, err)
+		}
 	}
 	req.Header.Set("content-type", "application/json")
 	resp, err := c.http.Do(req)

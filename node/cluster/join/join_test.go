@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"concordat/ledger/keys"
+	"concordat/node/nodeapi"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )
@@ -28,9 +29,16 @@ type service struct{ *pki.Identity }
 
 func newService(t *testing.T, w keys.Validity) *service { return &service{pki.Service(t, w)} }
 
-// node serves with a certificate of the service.
+// node serves with a certificate of the service, and does not tell the releases of the nodes.
 func (s *service) node(t *testing.T, h http.HandlerFunc) string {
-	srv := s.Endorse(t, pki.Key(t), keys.CertValidity(s.Cert)).Serve(t, h)
+	srv := s.Endorse(t, pki.Key(t), keys.CertValidity(s.Cert)).Serve(t,
+		func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/node/version" || r.URL.Path == nodeapi.UpgradePath {
+				http.NotFound(w, r)
+				return
+			}
+			h(w, r)
+		})
 	return strings.TrimPrefix(srv.URL, "https://")
 }
 

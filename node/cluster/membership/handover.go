@@ -90,7 +90,7 @@ func (r *Request) checkPostQuantum(tx *kv.Tx) error {
 	}
 	_, err := keys.ParseHybridRecipientPEM([]byte(r.Info.EncryptionPubKey))
 	if err != nil || r.offer == nil {
-		return newRefusal(BadKey, "This service gives its secrets only to hybrid keys (set_post_quantum), and the joining node has none: start a program of version 0.6.0 or later.")
+		return newRefusal(BadKey, "This service gives its secrets only to hybrid keys (set_post_quantum), and the joining node has none: start a node of Concordat.")
 	}
 	return nil
 }

@@ -34,8 +34,6 @@ type Service struct {
 	// CaughtUp reports whether a node has enough of the ledger to vote at once. Nil: every node
 	// has.
 	CaughtUp func(nodeID string) bool
-	// Releases tells what nodes support. Nil: no node is checked against that.
-	Releases *features.Releases
 }
 
 // JoinHandler decides on requests to join. It is safe for concurrent use.
@@ -67,6 +65,11 @@ type Caller struct {
 // this transaction adds the node, a response with secrets must not be sent before the transaction
 // is committed.
 func (j *JoinHandler) Join(tx *kv.Tx, s *Service, req *Request, by Caller) (*Response, error) {
+	// Only Concordat's nodes offer a key, and CCF's declare nothing. The reason is that for code
+	// which members do not list, so that an older node reports it to `concordat status`.
+	if features.DeclaresTooOld(&req.Info) || req.offer != nil && features.RunsTooOld(&req.Info) {
+		return nil, newRefusal(BadQuote, "%v.", features.TooOldError{Subject: "The joining node"})
+	}
 	if req.Startup != nil && *req.Startup < s.Startup {
 		return nil, newRefusal(StartupOld,
 			"Node requested to join from seqno %d which is older than this node startup seqno %d. A snapshot at least as recent as %d must be used instead.",
@@ -140,7 +143,7 @@ func (c *joinAttempt) trustsWithoutVote() bool {
 // it needs no vote, until it has fetched a long ledger. A node that lacks a seat needs a vote.
 func (c *joinAttempt) mustWait(row *tables.NodeInfo) bool {
 	return !c.trustsWithoutVote() || c.local.CaughtUp != nil && !c.local.CaughtUp(c.id) ||
-		c.lacksSeat(row) || c.local.Releases.SeatRefusal(c.tx, row) != ""
+		c.lacksSeat(row) || features.SeatRefusal(c.tx, row) != ""
 }
 
 // respondIfKnown answers a node that has a row. It returns nil for one that has to be added.

@@ -33,8 +33,6 @@ type Observation struct {
 	Age time.Duration
 	// JoinVerifier verifies the evidence of nodes that want to join, Joined that of nodes that did.
 	JoinVerifier, PeerVerifier attest.Verifier
-	// Releases tells what nodes support. Nil: no node is checked against that.
-	Releases *features.Releases
 	// AgreedNow returns the time that a majority of the voters confirms.
 	AgreedNow func() (time.Time, error)
 
@@ -123,7 +121,7 @@ func (x *replacementSearch) isCandidate(id string) bool {
 
 func (x *replacementSearch) featureRefusal(id string) string {
 	row := x.rows[id]
-	return x.Releases.SeatRefusal(x.tx, &row)
+	return features.SeatRefusal(x.tx, &row)
 }
 
 // recordReasons notes a reason for each node that waits and is ready.

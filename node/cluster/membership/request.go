@@ -239,7 +239,7 @@ func firstInterface(members []jsondoc.Member) jsondoc.Value {
 	return members[0].Value
 }
 
-// fillLegacyAddresses fills the members that readers of older releases know.
+// fillLegacyAddresses fills the members that readers of CCF's older releases know.
 func fillLegacyAddresses(info *tables.NodeInfo, first jsondoc.Value) {
 	published := func(v jsondoc.Value) string { s, _ := v.Get("published_address").Str(); return s }
 	peer, err := jsondoc.Parse(info.NodeToNodeInterface)

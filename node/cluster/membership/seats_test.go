@@ -282,13 +282,12 @@ func TestASeatIsNotGivenToANodeThatLacksAFeatureInUse(t *testing.T) {
 		n.CertificateSigningRequest = features.Own("9").Declare([]byte(n.CertificateSigningRequest))
 	}
 	w := newSeatedEnv(t, tables.ServiceOpening)
-	w.give.Releases = &features.Releases{}
 	w.put(func(tx *kv.Tx) {
 		for id, row := range features.Seats(tx) {
 			declare(row)
 			fixture.Check(t, tables.Nodes.Put(tx, id, *row))
 		}
-		fixture.Check(t, tables.Endpoints.Put(tx, "GET /", []byte(`{"signed_target":true}`)))
+		fixture.Check(t, tables.Endpoints.Put(tx, "GET /", []byte(compact)))
 	})
 	w.expect(newNode(t, "b:1"), "bob", tables.NodePending, 1)
 	n := newNode(t, "c:1")

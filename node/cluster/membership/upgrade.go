@@ -27,7 +27,7 @@ const (
 	stepTrial    = "all seats run the new code: the old code stays listed during the trial"
 	stepWentBack = "a node runs the old code again: the trial begins anew when it has moved"
 	stepComplete = "the upgrade is complete: the old code may no longer join"
-	stepOutgrown = stepComplete + ", because it lacks a feature that members have begun to use"
+	stepOutgrown = stepComplete + ", because it lacks a feature that members may use"
 	stepForget   = "the record of the last upgrade's trial is removed"
 )
 
@@ -72,7 +72,7 @@ func (x *replacementSearch) judgeTrial(u *tables.CodeUpgrade,
 	trial *tables.UpgradeTrial) (step string, err error) {
 	switch {
 	// If all nodes went back, only the list of code would keep the old program from the feature.
-	case len(features.Support{Features: trial.Features}.Lacks(x.tx)) > 0:
+	case features.Support{Features: trial.Features}.IsOutgrown(x.tx):
 		return stepOutgrown, nil
 	case !x.allNodesWork():
 		return "", nil
@@ -110,11 +110,16 @@ func (x *replacementSearch) oldFeatures(u *tables.CodeUpgrade) []string {
 	}
 	for _, id := range x.ids {
 		if row := x.rows[id]; row.Status != tables.NodePending && u.IsOld(&row) {
-			lists = append(lists, x.Releases.Support(&row).Features)
+			lists = append(lists, features.OfNode(&row).Features)
+		}
+	}
+	for _, seat := range tables.ReadVacantSeats(x.tx) {
+		if seat.Node != nil && u.IsOld(seat.Node) {
+			lists = append(lists, features.OfNode(seat.Node).Features)
 		}
 	}
 	if len(lists) == 0 { // a recovery has removed the rows
-		lists = append(lists, features.OfRelease(features.Release4).Features)
+		lists = append(lists, features.OfOldestPeer().Features)
 	}
 	names := slices.DeleteFunc(slices.Clone(lists[0]), func(name string) bool {
 		return slices.ContainsFunc(lists,

@@ -5,6 +5,7 @@ import (
 	"crypto/elliptic"
 	"crypto/rand"
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -96,7 +97,6 @@ func newMovedFixture(t *testing.T, now *time.Time) *ruleFixture {
 	w := newRuleFixture(t)
 	w.sight.Silent[w.ids["dead"]] = 0
 	w.sight.Acked = map[string]ledger.Seqno{w.ids["primary"]: 99, w.ids["backup"]: 99, w.ids["dead"]: 99}
-	w.sight.Releases = &features.Releases{}
 	w.sight.AgreedNow = func() (time.Time, error) { return *now, nil }
 	w.settle()
 	w.commitWrite(func(tx *kv.Tx) error { tables.VirtualHosts.Put(tx, oldHost, nil); return nil })
@@ -176,47 +176,101 @@ func TestMembersCanVoteForNoTrial(t *testing.T) {
 	fixture.Equal(t, w.listsOldCode(), false)
 }
 
+// compact is an endpoint that uses features.CompactResponses.
+const compact = `{"confidential":{"stored_bytes":1024}}`
+
+// lacking returns a program without a feature.
+func lacking(feature string) features.Support {
+	s := features.Own("9")
+	s.Features = slices.DeleteFunc(s.Features, func(name string) bool { return name == feature })
+	return s
+}
+
+// newRetiredFixture is newMovedFixture with a retired node, which ran the old code.
+func newRetiredFixture(t *testing.T, old features.Support) *ruleFixture {
+	w := newMovedFixture(t, new(time.Unix(1e9, 0)))
+	w.rows["new"].Status = tables.NodeRetired
+	w.rows["new"].CertificateSigningRequest = old.Declare([]byte("PEM\n"))
+	w.runOtherCode("new")
+	return w
+}
+
 func TestAFeatureThatTheOldCodeLacksEndsTheTrial(t *testing.T) {
-	now := time.Unix(1e9, 0)
-	w := newMovedFixture(t, &now)
+	w := newRetiredFixture(t, lacking(features.CompactResponses))
 	w.advance(stepBegun, stepTrial)
 	w.deploy(`{"provable":true}`)
 	fixture.Equal(t, w.nextStep(), "")
-	w.deploy(`{"signed_target":true}`)
+	w.deploy(compact)
 	w.sight.Silent[w.ids["dead"]] = time.Minute
 	w.advance(stepOutgrown)
 	fixture.Equal(t, w.listsOldCode(), false)
 
-	w = newMovedFixture(t, &now) // the old code has run with it
-	w.deploy(`{"signed_target":true}`)
+	w = newRetiredFixture(t, lacking(features.CompactResponses)) // the old code has run with it
+	w.deploy(compact)
 	w.advance(stepBegun, stepTrial)
 	fixture.Equal(t, w.nextStep(), "")
+}
 
-	w = newMovedFixture(t, &now) // the old code is older
-	w.rows["new"].Status = tables.NodeRetired
+// The primary cannot tell whether the service uses such a feature.
+func TestOldCodeThatLacksAnEarlyFeatureGetsNoTrial(t *testing.T) {
+	w := newRetiredFixture(t, lacking("closed_service"))
+	w.advance(stepBegun, stepOutgrown)
+	fixture.Equal(t, w.listsOldCode(), false)
+
+	w = newMovedFixture(t, new(time.Time)) // a recovery has left only its vacant seat
 	w.runOtherCode("new")
-	w.sight.Releases.Learn(w.rows["new"], features.Release3)
-	w.advance(stepBegun, stepTrial)
-	w.deploy(`{"provable":true}`)
+	w.commitWrite(func(tx *kv.Tx) error {
+		return tables.VacantSeats.Put(tx, "s", tables.VacantSeat{Node: &tables.NodeInfo{
+			QuoteInfo: w.rows["new"].QuoteInfo,
+		}})
+	})
+	w.advance(stepBegun)
+	w.commitWrite(func(tx *kv.Tx) error { tx.Map(tables.VacantSeatsTable).Clear(); return nil })
 	w.advance(stepOutgrown)
 }
 
-func TestTheRuleSeatsNoNodeThatLacksAFeatureInUse(t *testing.T) {
-	w := newRuleFixture(t)
-	w.sight.Releases = &features.Releases{}
+func TestTheRuleSeatsNoNodeThatLacksAFeatureInUseOrIsTooOld(t *testing.T) {
 	key := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(t)
 	csr := fixture.Must(keys.NodeCSR(rand.Reader, key, "CN=Node", nil))(t)
-	for _, row := range w.rows {
-		row.CertificateSigningRequest = features.Own("9").Declare(csr)
+	for _, c := range []struct {
+		program        features.Support
+		endpoint, want string
+	}{
+		{lacking(features.CompactResponses), `{}`, ""},
+		{lacking(features.CompactResponses), compact, "lacks compact_responses"},
+		{features.Own("0.6.0"), `{}`, "before " + features.OldestPeer},
+	} {
+		w := newRuleFixture(t)
+		for _, row := range w.rows {
+			row.CertificateSigningRequest = features.Own("9").Declare(csr)
+		}
+		w.rows["new"].CertificateSigningRequest = c.program.Declare(csr)
+		w.settle()
+		w.deploy(c.endpoint)
+		got, _ := w.choose()
+		fixture.Equal(t, got != nil, c.want == "", c.want)
+		fixture.Contains(t, w.sight.ineligible[w.ids["new"]], c.want)
 	}
-	w.rows["new"].CertificateSigningRequest = string(csr)
-	w.settle()
-	w.sight.Releases.Learn(w.rows["new"], features.Release4)
-	w.deploy(`{"provable":true}`)
-	got, _ := w.choose()
-	fixture.Equal(t, got != nil, true)
-	w.deploy(`{"signed_target":true}`)
-	got, _ = w.choose()
-	fixture.Equal(t, got != nil, false)
-	fixture.Contains(t, w.sight.ineligible[w.ids["new"]], "0.4.0", "lacks signed_target")
+}
+
+// A pending row does not help either: a primary of the previous release may have written it.
+func TestANodeThatIsTooOldCannotJoin(t *testing.T) {
+	for version, isRefused := range map[string]bool{
+		"": true, "0.6.0": true, features.OldestPeer: false,
+	} {
+		w, n := newTestEnv(t, tables.ServiceOpen), newNode(t, here)
+		fixture.Equal(t, w.joined(n, true).Status, tables.NodePending, "as CCF's node asks")
+		if version != "" {
+			csr := &n.info.CertificateSigningRequest
+			*csr = features.Own(version).Declare([]byte(*csr))
+		}
+		handover := fixture.Must(NewHandover(rand.Reader, n.key))(t)
+		req := fixture.Must(ParseRequest(fixture.Must(handover.Encode(&n.info, nil, nil))(t)))(t)
+		_, err := w.requestJoin(req, n.cert, true)
+		if !isRefused {
+			fixture.Check(t, err)
+			continue
+		}
+		w.refused(err, BadQuote, features.TooOldError{Subject: "The joining node"}.Error()+".")
+	}
 }

@@ -34,9 +34,9 @@ func (h *handlers) getUpgrade(c *frontend.Context) error {
 	if err != nil {
 		return err
 	}
-	if service := h.Node.Service(); service != nil && c.Tx() != nil {
+	if h.Node.Service() != nil && c.Tx() != nil {
 		s.readTrial(c.Tx())
-		s.readFeatures(c.Tx(), service.Releases)
+		s.readFeatures(c.Tx())
 	}
 	return c.JSON(s)
 }
@@ -48,11 +48,11 @@ func (s *upgradeStatus) readTrial(tx *kv.Tx) {
 	}
 }
 
-func (s *upgradeStatus) readFeatures(tx *kv.Tx, releases *features.Releases) {
+func (s *upgradeStatus) readFeatures(tx *kv.Tx) {
 	s.Features = features.Used(tx)
 	seats := features.Seats(tx)
 	for _, id := range slices.Sorted(maps.Keys(seats)) {
-		if program := releases.Support(seats[id]); program.Version != "" {
+		if program, ok := features.Declared(seats[id]); ok {
 			s.Nodes = append(s.Nodes, nodeapi.SeatProgram{
 				ID: id, Version: program.Version, Lacks: program.Without(s.Features),
 			})

@@ -24,8 +24,8 @@ func (a app) upgradeCmd() *cobra.Command {
 			"named, that of the upgrade under way, or this program. When the last slot has moved, a trial begins, in which operators\n" +
 			"can go back. Then the service drops the old code. After a security fix, end the trial at once with --end-trial.\n" +
 			"Name the old code to give an upgrade up. Without --vote, --dry-run or a member's flags, it prints the proposal.\n" +
-			"If nodes of an earlier release need a further vote, run it again. Exit code 3 means that the next step is no vote,\n" +
-			"and 4 that the program lacks a feature that the service uses.",
+			"If the upgrade needs a further vote, run it again. Exit code 3 means that the next step is no vote,\n" +
+			"and 4 that the program or a running node is too old.",
 		Example: "  concordat gov upgrade /usr/bin/concordat-node --vote\n" +
 			"  concordat gov upgrade --measurement 5fee… --dry-run\n" +
 			"  concordat gov upgrade --end-trial --vote",

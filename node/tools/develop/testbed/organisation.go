@@ -57,7 +57,7 @@ func (s *Service) ensureAuthority(name string) (*keys.Issuer, error) {
 		if err := tables.OrgAuthorities.Put(tx, name, text); err != nil {
 			return err
 		}
-		orgcert.RecordNaming(tx, func() bool { return true })
+		orgcert.RecordNaming(tx)
 		return orgcert.CheckVote(tx, name, s.Now())
 	})
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
@@ -17,25 +16,16 @@ func TestAProposalMayNeedOnlyWhatAllNodesHave(t *testing.T) {
 	const app = `{"name":"set_js_app","args":{"bundle":{"metadata":{"endpoints":{"/a":{"get":{
 		"js_module":"a.js","js_function":"f","mode":"readonly","authn_policies":["org_cert"],
 		"confidential":true}}}},"modules":[{"name":"a.js","module":"export function f() {}"}]}}}`
-	key := fixture.Must(fixture.Must(keys.GenerateHybridKey())(t).PublicPEM())(t)
-	hybrid := fmt.Sprintf(`{"name":"set_member","args":{"encryption_pub_key":%q}}`, key)
 	compact := strings.Replace(app, `"confidential":true`, `"confidential":{"stored_bytes":1024}`, 1)
-	for _, c := range []struct{ action, seat, version, lacks string }{
-		{app, `{"version":"0.6.0-dev"}`, "", ""},
-		{app, `{"version":"0.6.0"},{"version":"0.5.0-dev"}`, "", "lacks confidential (since 0.6.0):"},
-		{app, `{"version":"0.5.0","lacks":["confidential"]}`, "", ""},
-		{app, "", "ccf-7.0.0-concordat-0.4.0-dev", "lacks org_cert (since 0.5.0), confidential"},
-		{app, "", "ccf-7.0.0-concordat-0.1.0+dev", `"0.3.0", lacks org_cert`},
-		{app, "", "ccf-7.0.0", ""},
-		{compact, `{"version":"0.7.0"},{"version":"0.6.0"}`, "", "lacks compact_responses (since 0.7.0):"},
-		{compact, `{"version":"0.7.0"}`, "", ""},
-		{`{"name":"set_closed_service"}`, `{"version":"0.5.0"}`, "", "lacks closed_service"},
-		{`{"name":"set_post_quantum"}`, `{"version":"0.5.0"}`, "", "lacks post_quantum"},
-		{hybrid, `{"version":"0.5.0"}`, "", "lacks hybrid_keys"},
-		{`{"name":"set_user"}`, `{"version":"0.1.0"}`, "", ""},
+	for _, c := range []struct{ action, seat, lacks string }{
+		{app, `{"version":"0.6.0-dev"}`, ""},
+		{app, "", ""}, // as CCF
+		{compact, `{"version":"0.7.0"},{"version":"0.6.0"}`, "lacks compact_responses (since 0.7.0):"},
+		{compact, `{"version":"0.6.0","lacks":["compact_responses"]}`, ""},
+		{compact, `{"version":"0.7.0"}`, ""},
 	} {
 		flags := pki.Flags(t, func(w http.ResponseWriter, _ *http.Request) {
-			fmt.Fprintf(w, `{"nodes":[%s],"ccf_version":%q}`, c.seat, c.version)
+			fmt.Fprintf(w, `{"nodes":[%s]}`, c.seat)
 		})
 		service := fixture.Must(client.New(
 			client.Options{URL: flags[1], ServiceCert: fixture.File(t, flags[3])}))(t)

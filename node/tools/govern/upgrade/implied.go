@@ -87,8 +87,7 @@ func (s *State) runsOnlyListedCode() bool {
 	return len(settled.listCode())+len(settled.unlistOtherCode()) == 0
 }
 
-// hasOlderNode reports whether a node is of an earlier release than this program. Those up to 0.4.0
-// tell no version.
+// hasOlderNode reports whether a node is of an earlier release than this program.
 func (s *State) hasOlderNode() bool {
 	return slices.ContainsFunc(s.trusted, func(n *node) bool {
 		return features.CompareVersions(n.program.Version, run.Version) < 0

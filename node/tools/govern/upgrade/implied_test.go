@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"concordat/governance/features"
 	"concordat/governance/tables"
 	"concordat/node/host/run"
 	"concordat/node/tools/operate/nodeline"
@@ -32,7 +33,7 @@ func TestTheToolIsNotTakenForTheNodesCode(t *testing.T) {
 		"the same on hardware":   {onSGX, run.Version, plan, enclave},
 		"during the trial":       {onTrial, run.Version, plan, newCode},
 		"an older tool":          {settled, "10.0.0", plan, oldCode},
-		"a newer tool":           {settled, "0.4.0", plan, own},
+		"a newer tool":           {settled, features.OldestPeer, plan, own},
 		"two listed codes":       {listed, run.Version, plan, Code{}},
 		"a longer trial":         {onTrial, run.Version, Request{TrialDays: new(9)}, newCode},
 		"a proposal":             {settled, run.Version, Request{}, own},
@@ -76,7 +77,8 @@ func TestAnUnfinishedUpgradeSaysThatItIsNotToThisProgram(t *testing.T) {
 }
 
 func TestAFileThatIsNoNodeGetsAWarning(t *testing.T) {
-	for content, warns := range map[string]bool{"#!/bin/sh": true, tables.NodesInfo: false} {
+	node := tables.NodesInfo + features.OfOldestPeer().Declare(nil)
+	for content, warns := range map[string]bool{"#!/bin/sh": true, node: false} {
 		p := fixture.Must(measureProgram(fixture.Save(t, "program", content)))(t)
 		fixture.Equal(t, strings.HasPrefix(p.note, "WARNING"), warns, content)
 	}

@@ -8,7 +8,6 @@ import (
 
 	"concordat/governance/action"
 	"concordat/governance/constitution"
-	"concordat/governance/features"
 	"concordat/governance/tables"
 	"concordat/ledger/base/escape"
 	"concordat/node/tools/govern/consortium"
@@ -41,13 +40,8 @@ func (s *State) Plan() []Step {
 	steps := s.voteSteps()
 	seats := slices.Concat(s.vacant, s.trusted)
 	slices.SortStableFunc(seats, func(a, b *node) int { return cmp.Compare(s.rank(a), s.rank(b)) })
-	isFirst := !s.ruleAdmitsCode()
 	for _, n := range seats {
-		steps = append(steps, s.seatStep(n, isFirst))
-		isFirst = isFirst && s.hasMoved(n)
-	}
-	if s.unattended && len(s.missingRecoveryRules()) > 0 && len(s.recoveryRules()) == 0 {
-		steps = append(steps, s.voteStep("Vote for unattended recovery:", s.missingRecoveryRules()))
+		steps = append(steps, s.seatStep(n))
 	}
 	if len(s.unlistOtherCode()) == 0 {
 		return append(steps, Step{Who: ByMembers, Done: true, Text: "No other code may join."})
@@ -66,8 +60,6 @@ func (s *State) Plan() []Step {
 // plannedTrialDays returns the length of the trial after the votes of this plan.
 func (s *State) plannedTrialDays() int {
 	switch {
-	case s.support.Version == features.Release4: // its primaries know no trial
-		return 0
 	case s.trialDays != nil:
 		return *s.trialDays
 	case s.votedCode() == s.Code:
@@ -114,9 +106,7 @@ func (s *State) voteSteps() (steps []Step) {
 	second := slices.DeleteFunc(after.nextActions(), func(a consortium.Step) bool {
 		return slices.ContainsFunc(first, func(b consortium.Step) bool { return a.Name == b.Name })
 	})
-	// Under older nodes the rest goes into the vote for the first new one.
-	isListed := len(s.possible(s.listCode())) == len(s.listCode())
-	if len(second) > 0 && (!isListed || s.primaryKnowsUpgrades()) {
+	if len(second) > 0 {
 		steps = append(steps, s.voteStep("Vote for what only the new constitution can do:", second))
 	}
 	return steps
@@ -169,8 +159,8 @@ func (s *State) rank(n *node) int {
 	return 3
 }
 
-// seatStep returns the move of one seat. isFirst: the primary does not admit its code by the rule.
-func (s *State) seatStep(n *node, isFirst bool) Step {
+// seatStep returns the move of one seat.
+func (s *State) seatStep(n *node) Step {
 	step := Step{Who: ByOperators, Node: n.ID}
 	replace := "concordat node replace --old " + hexWord(n.ID)
 	how := "with command.type Join in its configuration"
@@ -214,7 +204,7 @@ func (s *State) seatStep(n *node, isFirst bool) Step {
 	case s.unattended:
 		step.Text += ". If it waits for a vote, a member proposes that:"
 		step.Commands = append(step.Commands, s.command()+" --vote")
-	case isFirst || !hasRule:
+	case !hasRule:
 		step.Text += ". If it waits, a member runs `" + s.command() + " --vote`, or proposes only its seat:"
 		step.Commands = []string{replace}
 	default: // scripts find the node in this line
@@ -234,10 +224,6 @@ func (s *State) Notes() (notes []string) {
 	notes = slices.Concat(notes, s.describeFeatures(), s.describeWayBack())
 	if s.target.note != "" {
 		notes = append(notes, s.target.note)
-	}
-	if len(s.seatsLeft()) > 0 && !s.primaryKnowsUpgrades() {
-		notes = append(notes, "The primary is of an earlier release, so the first new node needs a vote of its own.",
-			"Restart all followers with the new program before the last node: older ones refuse the drop of the old code.")
 	}
 	switch a := s.network.Approval; {
 	case s.unattended && len(s.seatsLeft()) == 0 && (a == nil || a.NotSealing > 0):
@@ -270,21 +256,11 @@ func (s *State) describeWayBack() (notes []string) {
 	} else if days := s.plannedTrialDays(); days > 0 {
 		notes = append(notes, fmt.Sprintf("The old code stays listed for %s after the last restart, so that operators can go back. If this upgrade fixes a security flaw, end that trial at once: %s", escape.Plural(days, "day", "days"), health.EndTrialCommand))
 	}
-	if s.plannedTrialDays() > 0 && s.mayOutgrowOldCode() {
-		notes = append(notes, "WARNING: releases before 0.3.0 lack unattended recovery. If the nodes run one of those, there is no trial: the service drops the old code at the last restart. To keep a way back, upgrade without --unattended first.")
-	}
 	if old := left[len(left)-1].code; len(s.listCode()) == 0 && old != (Code{}) {
 		back := State{Code: old}
 		notes = append(notes, "If operators have gone back for good, members give this upgrade up, which removes its code from the list: "+back.command()+" --vote")
 	}
 	return notes
-}
-
-// mayOutgrowOldCode reports whether this plan begins to use a feature that the old code may lack.
-// Nodes up to 0.3.0 do not tell their release, but only those of 0.3.0 can have an authority.
-func (s *State) mayOutgrowOldCode() bool {
-	return s.unattended && s.network.Approval == nil && s.network.Authority == "" &&
-		slices.ContainsFunc(s.trusted, func(n *node) bool { return !n.knowsUpgrades })
 }
 
 // DescribeConstitution says what an upgrade makes of a constitution, and which fixes it lacks then.

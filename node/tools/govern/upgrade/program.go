@@ -19,6 +19,7 @@ import (
 	"concordat/ledger/base/escape"
 	host "concordat/node/attest/platform"
 	"concordat/node/host/run"
+	"concordat/node/tools/operate/health"
 )
 
 // program is the code that the seats are to run.
@@ -33,31 +34,18 @@ type program struct {
 	isOnlyRunning, isOtherBuild bool
 }
 
-// releaseMarks has, newest first, a text that each release was the first to have in its program. A
-// program with the first one declares its features itself.
-var releaseMarks = []struct{ release, text string }{
-	{"", features.DeclarationMark},
-	{features.Release4, tables.CodeUpgradeTable},
-	{features.Release3, tables.BuiltinAppTable},
-	{features.Release2, tables.ModelsTable},
-	{features.Release1, tables.NodesInfo},
+// textFinder notes which of some texts are in what is written to it.
+type textFinder struct {
+	missing []string
+	tail    []byte // the end of what was written, where a text may begin
 }
 
-// releaseFinder finds the newest of releaseMarks in what is written to it.
-type releaseFinder struct {
-	newest int    // index in releaseMarks; their number while none is found
-	tail   []byte // the end of what was written, where a mark may begin
-}
-
-func (f *releaseFinder) Write(p []byte) (int, error) {
-	const longestMark = 64
+func (f *textFinder) Write(p []byte) (int, error) {
+	const longestText = 64
 	f.tail = append(f.tail, p...)
-	for i := f.newest - 1; i >= 0; i-- {
-		if bytes.Contains(f.tail, []byte(releaseMarks[i].text)) {
-			f.newest = i
-		}
-	}
-	f.tail = slices.Delete(f.tail, 0, max(len(f.tail)-longestMark, 0))
+	f.missing = slices.DeleteFunc(f.missing,
+		func(text string) bool { return bytes.Contains(f.tail, []byte(text)) })
+	f.tail = slices.Delete(f.tail, 0, max(len(f.tail)-longestText, 0))
 	return len(p), nil
 }
 
@@ -78,16 +66,20 @@ func measureProgram(path string) (p program, err error) {
 	if info, err := buildinfo.Read(file); err == nil && isForEGo(info) {
 		return p, RequestError(path + " is an enclave, whose code is not the digest of its file: name --host-data with the host_data in its build.json")
 	}
-	hash, found := sha256.New(), &releaseFinder{newest: len(releaseMarks)}
-	_, err = io.Copy(io.MultiWriter(hash, found), file)
+	// A file tells no version. But each node's program has the name of the table of nodes, and the
+	// names of the features that it declares.
+	hash := sha256.New()
+	texts := &textFinder{missing: append(features.OfOldestPeer().Features, tables.NodesInfo)}
+	if _, err = io.Copy(io.MultiWriter(hash, texts), file); err != nil {
+		return p, err
+	}
 	p.HostData = fmt.Sprintf("%x", hash.Sum(nil))
-	if found.newest > 0 && found.newest < len(releaseMarks) {
-		p.support = features.OfRelease(releaseMarks[found.newest].release)
-	}
-	if found.newest == len(releaseMarks) {
+	if slices.Contains(texts.missing, tables.NodesInfo) {
 		p.note = "WARNING: that file does not look like a node's program. No node has the digest of a script, a package or an image: name the program in it."
+	} else if len(texts.missing) > 0 {
+		return p, UnsupportedError(features.TooOldError{Subject: path}.Error())
 	}
-	return p, err
+	return p, nil
 }
 
 func isForEGo(info *debug.BuildInfo) bool {
@@ -96,7 +88,8 @@ func isForEGo(info *debug.BuildInfo) bool {
 	})
 }
 
-// UnsupportedError says that the new program lacks features that the service uses.
+// UnsupportedError says that the new program cannot run beside the nodes, or lacks features that
+// the service uses.
 type UnsupportedError string
 
 func (e UnsupportedError) Error() string { return string(e) }
@@ -116,6 +109,20 @@ func (s *State) checkFeatures() error {
 	}
 	return UnsupportedError(fmt.Sprintf("that program is of the earlier version %s, and lacks %s, which the service uses: its nodes would get no seat, so members must stop using that first",
 		s.support.Version, escape.Line(features.Describe(lacks))))
+}
+
+// checkLastTrial refuses a further upgrade while the one to the previous release lists its old
+// code. That code would stay listed, and may be too old for this program.
+func (s *State) checkLastTrial() error {
+	isLastVoted := func(n *node) bool {
+		return n.program.Version == features.OldestPeer && s.votedCode().matches(n.code)
+	}
+	if s.voted == nil || s.voted.Format != s.format || s.votedCode().matches(s.Code) ||
+		len(s.listCode()) == 0 || !slices.ContainsFunc(s.trusted, isLastVoted) {
+		return nil
+	}
+	return UnsupportedError(fmt.Sprintf("the upgrade to %s has not ended, and its old code may be too old for this version: finish it with the tools of %[1]s, and end its trial with `%s`",
+		features.OldestPeer, health.EndTrialCommand))
 }
 
 // Title returns the default title of the next proposal.

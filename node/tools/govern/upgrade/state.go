@@ -1,4 +1,4 @@
-// Package upgrade takes a service of any release to other code. Fetch asks the nodes. State.Plan
+// Package upgrade takes a service to other code. Fetch asks the nodes. State.Plan
 // and State.NextProposal, which are pure, say what is left and what members vote on next. Nothing
 // is kept between two calls, so they go on after any interruption. See docs/spec/upgrade.md.
 package upgrade
@@ -6,7 +6,6 @@ package upgrade
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -18,8 +17,8 @@ import (
 	"concordat/governance/features"
 	"concordat/governance/tables"
 	"concordat/ledger/base/escape"
-	"concordat/ledger/base/silence"
 	"concordat/node/client"
+	"concordat/node/cluster/join"
 	"concordat/node/nodeapi"
 	"concordat/node/tools/govern/consortium"
 	"concordat/node/tools/govern/roster"
@@ -50,7 +49,7 @@ type State struct {
 
 	support   features.Support // of Code; without a version if that is not known
 	target    program          // how Code was chosen
-	features  []string         // in use; nil if no node tells
+	features  []string         // in use
 	trialDays *int             // requested
 	endTrial  bool
 	trialEnds time.Time // zero until the trial has begun
@@ -66,8 +65,8 @@ type State struct {
 	trusted      []*node
 	waiting      []*node
 	vacant       []*node             // seats that had a node
-	voted        *tables.CodeUpgrade // nil if there is none, or no node tells
-	rule         args                // of set_node_replacement; nil likewise
+	voted        *tables.CodeUpgrade // nil if there is none
+	rule         args                // of set_node_replacement; nil if none is known
 	records      []consortium.Step
 }
 
@@ -77,9 +76,7 @@ type node struct {
 
 	label, address string
 	code           Code
-	program        nodeapi.SeatProgram // zero if no node tells
-	// knowsUpgrades: its program acts on set_code_upgrade. Those up to 0.3.0 do not.
-	knowsUpgrades bool
+	program        nodeapi.SeatProgram // zero if its row declares nothing
 }
 
 func (n *node) host() string {
@@ -101,8 +98,8 @@ func Fetch(ctx context.Context, c *client.Client, r *Request) (s *State, err err
 		s.endTrial, s.trialDays = true, new(0)
 	}
 	for _, fetch := range []func(context.Context, *client.Client) error{
-		s.fetchRules, s.fetchNodes, s.fetchRunningCode, s.fetchWaitingCode, s.fetchVacantSeats,
-		s.fetchUpgrade,
+		checkReleases, s.fetchRules, s.fetchNodes, s.fetchRunningCode, s.fetchWaitingCode,
+		s.fetchVacantSeats, s.fetchUpgrade,
 	} {
 		if err := fetch(ctx, c); err != nil {
 			return nil, err
@@ -119,7 +116,15 @@ func Fetch(ctx context.Context, c *client.Client, r *Request) (s *State, err err
 		return nil, err
 	}
 	s.Code, s.support, s.target = target.Code, target.support, target
-	return s, s.checkFeatures()
+	return s, cmp.Or(s.checkLastTrial(), s.checkFeatures())
+}
+
+func checkReleases(ctx context.Context, c *client.Client) error {
+	err := join.CheckReleases(ctx, c.GetJSON)
+	if _, isTooOld := errors.AsType[features.TooOldError](err); isTooOld {
+		return UnsupportedError(err.Error())
+	}
+	return err
 }
 
 const govVersion = "?api-version=2024-07-01"
@@ -202,7 +207,7 @@ func (s *State) fetchRunningCode(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
-// fetchWaitingCode finds the code of the nodes that wait. On hardware, 0.2.0 does not tell it.
+// fetchWaitingCode finds the code of the nodes that wait.
 func (s *State) fetchWaitingCode(ctx context.Context, c *client.Client) error {
 	for _, n := range s.waiting {
 		var row struct {
@@ -226,9 +231,6 @@ func (s *State) fetchVacantSeats(ctx context.Context, c *client.Client) error {
 		Seats []struct{ ID, Address, Operator string }
 	}
 	err := c.GetJSON(ctx, "/node/network/vacant_seats", &vacant)
-	if client.NotThere(err) {
-		return nil
-	}
 	for _, seat := range vacant.Seats {
 		if seat.Address != "" {
 			s.vacant = append(s.vacant, &node{
@@ -240,63 +242,19 @@ func (s *State) fetchVacantSeats(ctx context.Context, c *client.Client) error {
 	return err
 }
 
-// probeTimeout bounds the silence of a node's own address, which this machine may not reach.
-const probeTimeout = 3 * time.Second
-
-// fetchUpgrade asks for the upgrade in force, and so learns which programs know of upgrades. If
-// the nodes differ in code, it asks each one.
+// fetchUpgrade asks for the upgrade in force, and for the programs of the seats.
 func (s *State) fetchUpgrade(ctx context.Context, c *client.Client) error {
 	u, err := health.FetchUpgrade(ctx, c)
-	if err != nil && !client.NotThere(err) {
-		return err
-	}
-	s.adopt(&u)
-	for _, n := range s.trusted {
-		n.knowsUpgrades = err == nil
-		if s.isMixed() && !n.isDead() {
-			s.probeUpgrade(ctx, c.At("https://"+n.address), n)
-		}
-	}
-	if s.voted == nil && err != nil {
-		s.voted = fetchUpgradeRow(ctx, c)
-	}
-	return nil
-}
-
-func (s *State) isMixed() bool {
-	return slices.ContainsFunc(s.trusted, func(n *node) bool { return n.code != s.trusted[0].code })
-}
-
-// adopt takes from a node's response what is not known yet.
-func (s *State) adopt(u *health.Upgrade) {
-	s.voted, s.trialEnds = cmp.Or(s.voted, u.Voted), cmp.Or(s.trialEnds, u.TrialEnds)
-	if s.features == nil {
-		s.features = u.Features
-	}
+	s.voted, s.trialEnds, s.features = u.Voted, u.TrialEnds, u.Features
 	for _, n := range slices.Concat(s.trusted, s.vacant) {
 		isOwn := func(p nodeapi.SeatProgram) bool { return p.ID == n.ID }
 		if i := slices.IndexFunc(u.Nodes, isOwn); i >= 0 {
 			n.program = u.Nodes[i]
 		}
 	}
+	return err
 }
 
-// fetchUpgradeRow asks nodes that know no upgrades, as they do after members went back to them. It
-// returns nil if they do not tell.
-func fetchUpgradeRow(ctx context.Context, c *client.Client) (u *tables.CodeUpgrade) {
-	row, err := consortium.FetchFromOverview(ctx, c, tables.CodeUpgradeTable)
-	if err != nil || json.Unmarshal(row, &u) != nil {
-		return nil
-	}
-	return u
-}
-
-func (s *State) probeUpgrade(ctx context.Context, c *client.Client, n *node) {
-	ctx, timer := silence.WithTimeout(ctx, probeTimeout)
-	defer timer.Stop()
-	u, err := health.FetchUpgrade(ctx, c)
-	if err == nil || client.NotThere(err) {
-		n.knowsUpgrades = err == nil
-	}
-	s.adopt(&u)
+func (s *State) isMixed() bool {
+	return slices.ContainsFunc(s.trusted, func(n *node) bool { return n.code != s.trusted[0].code })
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"strings"
 	"testing"
@@ -18,6 +19,7 @@ import (
 	"concordat/node/nodeapi"
 	"concordat/node/tools/govern/constitutions"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 var oldCode, newCode = Code{HostData: strings.Repeat("0", 64)}, Code{HostData: strings.Repeat("1", 64)}
@@ -28,7 +30,7 @@ func newNode(name string, code Code) *node {
 			ID: strings.Repeat(name, 64), Operator: strings.Repeat(name, 64),
 			SilentMillis: new(int64),
 		},
-		label: name, address: name + ":1", code: code, knowsUpgrades: true,
+		label: name, address: name + ":1", code: code,
 	}
 }
 
@@ -49,12 +51,6 @@ func listed(s *State) { s.policy.Virtual.HostData = []string{oldCode.HostData, n
 func voted(s *State) {
 	listed(s)
 	s.voted = &tables.CodeUpgrade{Format: s.format, HostData: newCode.HostData}
-}
-
-func olderNodes(s *State) {
-	for _, n := range s.trusted {
-		n.knowsUpgrades = false
-	}
 }
 
 func allMoved(s *State) {
@@ -112,19 +108,17 @@ func TestTheNextVote(t *testing.T) {
 		"its end before it begins": {changes{voted, endTrial}, "set_code_upgrade"},
 		"another length":           {changes{onTrial, longTrial}, "set_code_upgrade"},
 		"the same length":          {changes{onTrial, func(s *State) { s.trialDays = new(7) }}, ""},
-		"back to older nodes":      {changes{voted, allMoved, olderNodes}, drop},
 		"nothing to do":            {changes{backwards, noRule}, ""},
 		"unattended":               {changes{backwards, unattended}, "set_recovery_approval set_certificate_authority"},
 
-		"older: first":              {changes{olderNodes, olderRules, unattended}, "add_virtual_host_data set_constitution"},
-		"older: before a restart":   {changes{olderNodes, listed}, ""},
-		"older: second":             {changes{olderNodes, listed, restarted}, seat + " set_code_upgrade"},
-		"older: a vacant seat":      {changes{olderNodes, listed, restarted, func(s *State) { s.vacant, s.trusted = s.trusted[1:2], s.trusted[:1] }}, seat + " set_code_upgrade"},
-		"older: a stranger waits":   {changes{olderNodes, listed, restarted, func(s *State) { s.waiting[0].Operator = "" }}, ""},
-		"older: at another host":    {changes{olderNodes, listed, restarted, func(s *State) { s.waiting[0].address = "x:1" }}, ""},
-		"older: other code waits":   {changes{olderNodes, listed, restarted, func(s *State) { s.waiting[0].code = oldCode }}, ""},
-		"older: the old node lives": {changes{olderNodes, listed, restarted, func(s *State) { s.trusted[1].Stopped = false }}, ""},
-		"older: given up":           {changes{olderNodes, listed, backwards}, drop},
+		"an old constitution":        {changes{olderRules}, "add_virtual_host_data set_constitution"},
+		"its second vote":            {changes{listed}, "set_code_upgrade"},
+		"no rule: a vacant seat":     {changes{voted, noRule, restarted, func(s *State) { s.vacant, s.trusted = s.trusted[1:2], s.trusted[:1] }}, seat},
+		"no rule: a stranger waits":  {changes{voted, noRule, restarted, func(s *State) { s.waiting[0].Operator = "" }}, ""},
+		"no rule: at another host":   {changes{voted, noRule, restarted, func(s *State) { s.waiting[0].address = "x:1" }}, ""},
+		"no rule: other code waits":  {changes{voted, noRule, restarted, func(s *State) { s.waiting[0].code = oldCode }}, ""},
+		"no rule: unknown code":      {changes{voted, noRule, restarted, func(s *State) { s.waiting[0].code = Code{} }}, ""},
+		"no rule: the old one lives": {changes{voted, noRule, restarted, func(s *State) { s.trusted[1].Stopped = false }}, ""},
 	} {
 		s := newState()
 		for _, change := range c.changes {
@@ -132,17 +126,6 @@ func TestTheNextVote(t *testing.T) {
 		}
 		fixture.Equal(t, s.nextNames(t), c.want, name)
 	}
-}
-
-func TestTheRulesForRecoveryWaitForTheLastOlderNode(t *testing.T) {
-	s := newState()
-	for _, change := range []func(*State){voted, allMoved, restarted, unattended} {
-		change(s)
-	}
-	s.trusted[1].code = oldCode
-	fixture.Equal(t, s.nextNames(t), "")
-	s.waiting[0].WaitsBecause = "let members trust it"
-	fixture.Equal(t, s.nextNames(t), "transition_node_to_trusted remove_node set_recovery_approval set_certificate_authority")
 }
 
 func TestEachPlatformHasOneVote(t *testing.T) {
@@ -236,25 +219,59 @@ func TestTargetCode(t *testing.T) {
 }
 
 func TestAProgramThatLacksAFeatureInUseIsRefused(t *testing.T) {
-	gap := strings.Repeat(".", 32<<10-len(tables.NodesInfo)-5) // the next mark spans two writes
-	for content, want := range map[string]string{
-		tables.NodesInfo + gap + tables.BuiltinAppTable:    "0.3.0, and lacks provable (since 0.4.0), signed_target",
-		tables.CodeUpgradeTable + tables.BuiltinAppTable:   "0.4.0, and lacks signed_target",
-		tables.CodeUpgradeTable + features.DeclarationMark: "",
-		"#!/bin/sh": "",
+	s := newState()
+	s.features = []string{"of_a_later_release"}
+	fixture.Check(t, s.checkFeatures()) // the new program is not known
+	fixture.Contains(t, strings.Join(s.Notes(), " "), "uses of_a_later_release", "gets no seat")
+	s.support = features.Own("1.0.0")
+	fixture.Fails(t, s.checkFeatures(), "1.0.0, and lacks of_a_later_release")
+	s.trusted[1].program.Lacks = s.features // an earlier primary let that in
+	fixture.Check(t, s.checkFeatures())
+	fixture.Contains(t, strings.Join(s.Notes(), " "), "WARNING: the program of b")
+}
+
+func TestTheFileOfAProgramThatIsTooOldIsRefused(t *testing.T) {
+	names := features.OfOldestPeer().Features
+	older := tables.NodesInfo + strings.Join(names[:len(names)-1], "")
+	_, err := newState().targetProgram(&Request{Program: fixture.Save(t, "program", older)})
+	fixture.Fails(t, err, "program is of a release before "+features.OldestPeer)
+	fixture.Equal(t, errors.As(err, new(UnsupportedError)), true)
+
+	gap := strings.Repeat(".", 32<<10-len(older)-5) // the last name spans two writes
+	previous := fixture.Save(t, "program", older+gap+names[len(names)-1])
+	fixture.Equal(t, fixture.Must(measureProgram(previous))(t).note, "")
+}
+
+func TestAServiceThatIsTooOldIsRefused(t *testing.T) {
+	flags := pki.Flags(t, func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"ccf_version":"ccf-7.0.0-concordat-0.6.0"}`)
+	})
+	c := fixture.Must(client.New(
+		client.Options{URL: flags[1], ServiceCert: fixture.File(t, flags[3])}))(t)
+	defer c.Close()
+	_, err := Fetch(t.Context(), c, &Request{Code: newCode})
+	fixture.Fails(t, err, "upgrade to "+features.OldestPeer+" first")
+	fixture.Equal(t, errors.As(err, new(UnsupportedError)), true)
+}
+
+func TestTheTrialOfThePreviousReleaseMustEndFirst(t *testing.T) {
+	next := Code{HostData: strings.Repeat("2", 64)}
+	for name, c := range map[string]struct {
+		version   string // of the voted code
+		target    Code
+		isRefused bool
+	}{
+		"the next upgrade":           {features.OldestPeer, next, true},
+		"the end of the trial":       {features.OldestPeer, newCode, false},
+		"giving the upgrade up":      {features.OldestPeer, oldCode, false},
+		"a fix during today's trial": {"99.0.0", next, false},
 	} {
 		s := newState()
-		s.features = []string{"provable", "signed_target"}
-		s.support = fixture.Must(measureProgram(fixture.Save(t, "program", content)))(t).support
-		if want == "" {
-			fixture.Check(t, s.checkFeatures())
-			fixture.Contains(t, strings.Join(s.Notes(), " "), "uses provable, signed_target", "gets no seat")
-			continue
-		}
-		fixture.Fails(t, s.checkFeatures(), want)
-		s.trusted[1].program.Lacks = s.features // an earlier primary let that in
-		fixture.Check(t, s.checkFeatures())
-		fixture.Contains(t, strings.Join(s.Notes(), " "), "WARNING: the program of b")
+		onTrial(s)
+		s.Code, s.trusted[0].program.Version = c.target, c.version
+		fixture.Equal(t, s.checkLastTrial() != nil, c.isRefused, name)
+		s.voted = nil
+		fixture.Check(t, s.checkLastTrial())
 	}
 }
 
@@ -273,31 +290,6 @@ func TestThePlanShowsTheWayBack(t *testing.T) {
 	s.constitution = strings.ReplaceAll(s.constitution, "trial_days", "days")
 	fixture.Equal(t, s.beginUpgrade()[0].Args["trial_days"], nil)
 	fixture.Contains(t, strings.Join(s.Notes(), " "), "takes no --trial-days")
-}
-
-// The service drops old code that lacks a feature in use, and 0.2.0 lacks unattended recovery.
-func TestThePlanWarnsIfItsOwnVoteCanEndTheTrial(t *testing.T) {
-	type changes = []func(*State)
-	hasAuthority := func(s *State) { s.network.Authority = "a certificate" }
-	oneMoved := func(s *State) { s.trusted[1] = newNode("b", newCode) }
-	for name, c := range map[string]struct {
-		changes
-		warns bool
-	}{
-		"nodes that may be of 0.2.0":  {changes{olderNodes, unattended}, true},
-		"after the first restart":     {changes{olderNodes, unattended, voted, oneMoved}, true},
-		"without --unattended":        {changes{olderNodes}, false},
-		"nodes of 0.4.0 or later":     {changes{unattended}, false},
-		"nodes that have the feature": {changes{olderNodes, unattended, hasAuthority}, false},
-		"without a trial":             {changes{olderNodes, unattended, func(s *State) { s.trialDays = new(0) }}, false},
-	} {
-		s := newState()
-		for _, change := range c.changes {
-			change(s)
-		}
-		warns := strings.Contains(strings.Join(s.Notes(), " "), "there is no trial")
-		fixture.Equal(t, warns, c.warns, name)
-	}
 }
 
 func TestUnattendedConfig(t *testing.T) {
@@ -321,9 +313,9 @@ func TestUnattendedConfig(t *testing.T) {
 	fixture.Fails(t, err, "--platform")
 }
 
-// Scripts for earlier releases take the node from that line, and run it with --submit.
+// Scripts take the node from that line, and run it with --submit.
 func TestEachRestartHasTheLineThatReplacesItsNode(t *testing.T) {
-	for _, change := range []func(*State){voted, olderNodes, noRule, restarted} {
+	for _, change := range []func(*State){voted, noRule, restarted} {
 		s := newState()
 		change(s)
 		var lines []string

@@ -46,13 +46,10 @@ func (s *State) nextActions() []consortium.Step {
 		return s.updateConstitution()
 	}
 	due := slices.Concat(listing, s.updateConstitution(), s.seatNode(),
-		s.possible(s.dropCode()), s.possible(s.recoveryRules()))
-	begin := s.possible(s.beginUpgrade())
-	// While no node acts on it, the upgrade is worth no vote of its own.
-	if len(due) == 0 && (len(begin) == 0 || !slices.ContainsFunc(s.trusted, knowsUpgrades)) {
+		s.possible(s.dropCode()), s.possible(s.recoveryRules()), s.possible(s.beginUpgrade()))
+	if len(due) == 0 {
 		return nil
 	}
-	due = append(due, begin...)
 	if len(s.recoveryRules()) == 0 && len(s.seatsLeft()) > 0 {
 		due = append(due, s.possible(s.replacementRule())...)
 	}
@@ -112,20 +109,6 @@ func (s *State) seatsLeft() []*node {
 	return slices.DeleteFunc(slices.Concat(s.vacant, s.trusted), s.hasMoved)
 }
 
-func knowsUpgrades(n *node) bool { return n.knowsUpgrades }
-
-// primary returns an empty node during an election.
-func (s *State) primary() *node {
-	for _, n := range s.trusted {
-		if n.ID == s.network.Primary {
-			return n
-		}
-	}
-	return &node{}
-}
-
-func (s *State) primaryKnowsUpgrades() bool { return s.primary().knowsUpgrades }
-
 func (s *State) beginUpgrade() []consortium.Step {
 	isNeeded := s.votedCode() != s.Code && len(s.seatsLeft()) > 0 &&
 		(len(s.listCode())+len(s.unlistOtherCode()) > 0 || s.voted != nil)
@@ -145,7 +128,8 @@ func (s *State) beginUpgrade() []consortium.Step {
 	return act(setUpgrade, a)
 }
 
-// canSetTrial reports whether the constitution in force takes the length of a trial.
+// canSetTrial reports whether the constitution in force takes the length of a trial. One that an
+// old release has stored may not.
 func (s *State) canSetTrial() bool { return strings.Contains(s.constitution, "trial_days") }
 
 // changesTrial reports whether the upgrade in force needs another length of its trial.
@@ -166,12 +150,11 @@ func (s *State) TrialEnds() time.Time { return s.trialEnds }
 // members want no trial. So it also gives up an upgrade that no seat has taken.
 func (s *State) dropCode() []consortium.Step {
 	wantsNoTrial := s.trialDays != nil && *s.trialDays == 0
-	if len(s.seatsLeft()) > 0 ||
-		s.votedCode() == s.Code && s.primaryKnowsUpgrades() && !wantsNoTrial {
+	if len(s.seatsLeft()) > 0 || s.votedCode() == s.Code && !wantsNoTrial {
 		return nil
 	}
 	actions := s.unlistOtherCode()
-	if s.voted != nil || len(actions) > 0 && !s.primaryKnowsUpgrades() { // that one does not tell
+	if s.voted != nil {
 		actions = append(actions, act("remove_code_upgrade", nil)...)
 	}
 	return actions
@@ -207,24 +190,18 @@ func (s *State) replacementRule() []consortium.Step {
 	return act(setReplacement, rule)
 }
 
-func (s *State) missingRecoveryRules() (actions []consortium.Step) {
+// recoveryRules returns the rules that unattended recovery lacks, if members want that.
+func (s *State) recoveryRules() (actions []consortium.Step) {
+	if !s.unattended {
+		return nil
+	}
 	if s.network.Approval == nil {
 		actions = act("set_recovery_approval", nil)
 	}
 	if s.network.Authority == "" {
 		actions = append(actions, act("set_certificate_authority", args{})...)
 	}
-	return actions
-}
-
-// recoveryRules waits until no older node can become the primary, which would make no authority.
-func (s *State) recoveryRules() []consortium.Step {
-	primary := s.primary()
-	mayBeOlder := func(n *node) bool { return n.code != primary.code && !s.isReplacedByVote(n.ID) }
-	if !s.unattended || !primary.knowsUpgrades || slices.ContainsFunc(s.trusted, mayBeOlder) {
-		return nil
-	}
-	return append(s.missingRecoveryRules(), s.replacementRule()...)
+	return append(actions, s.replacementRule()...)
 }
 
 // isIdentifiable reports whether the node that waits for a seat can be told from a stranger's.
@@ -236,18 +213,12 @@ func (s *State) isIdentifiable(seat *node) bool {
 func (s *State) successorOf(seat *node) *node {
 	found := slices.DeleteFunc(slices.Clone(s.waiting), func(n *node) bool {
 		isThere := seat.isDead() && n.host() == seat.host()
-		return !isThere || n.Operator != seat.Operator || n.code != Code{} && !s.hasMoved(n)
+		return !isThere || n.Operator != seat.Operator || !s.hasMoved(n)
 	})
 	if len(found) != 1 || !s.isIdentifiable(seat) {
 		return nil
 	}
 	return found[0]
-}
-
-// ruleAdmitsCode reports whether the primary gives seats to the new code, after the upgrade's vote.
-func (s *State) ruleAdmitsCode() bool {
-	return s.primaryKnowsUpgrades() ||
-		slices.ContainsFunc(s.trusted, func(n *node) bool { return s.hasMoved(n) && !n.isDead() })
 }
 
 func (s *State) hasRule() bool {
@@ -258,7 +229,7 @@ func (s *State) hasRule() bool {
 func (s *State) seatNode() []consortium.Step {
 	for _, seat := range s.seatsLeft() {
 		n := s.successorOf(seat)
-		if n == nil || s.hasRule() && s.ruleAdmitsCode() && !needsMembers(n.WaitsBecause) {
+		if n == nil || s.hasRule() && !needsMembers(n.WaitsBecause) {
 			continue
 		}
 		from := s.now.Add(-certs.ClockAllowance).UTC().Format(time.RFC3339)
