@@ -139,8 +139,8 @@ func (r *Replica) Receive(m *Message) error {
 		return nil // the peer remains the leader
 	}
 	if m.GetType() == raftpb.MsgApp && r.cfg.Congested != nil && r.cfg.Congested() {
-		// Entries wait, since the leader would send dropped ones again. Empty appends are dropped:
-		// leaders of 0.4.0 and earlier send them on the connection of the heartbeats.
+		// Entries wait, since the leader would send dropped ones again. Empty appends are dropped,
+		// since nothing is lost with them.
 		hasMemory := false
 		if len(m.GetEntries()) > 0 {
 			r.congestion.Time(func() { hasMemory = r.awaitMemory() })

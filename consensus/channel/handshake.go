@@ -226,7 +226,7 @@ func (h *handshake) sendRefusal(reason Reason) {
 	}
 }
 
-// readRefusal reads the rest of a refusal. Nodes of older versions send no certificate.
+// readRefusal reads the rest of a refusal. The certificate may be missing.
 func (h *handshake) readRefusal(reason Reason) *Fault {
 	f := faultf(ReasonByPeer, "the other node refuses this one: %s", reason)
 	f.PeerReason, f.RefusedBy = reason, h.remote

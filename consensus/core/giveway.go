@@ -112,8 +112,8 @@ func (c *Core) tryHandOver(successor uint64) {
 }
 
 // isDueToReplace reports whether this leader hands over to a voter by itself. The others would
-// withdraw from one that has more against it than a third voter. And a node of an earlier release
-// that has just handed over may rank the two of them the other way round.
+// withdraw from one that has more against it than a third voter. And a node that has just handed
+// over may rank the two of them the other way round, if its host falsifies what it sees.
 func (c *Core) isDueToReplace(id uint64, r wellness.Report) bool {
 	h := &c.health
 	return r.ShouldReplace(h.own) && id != c.lead.received.other &&

@@ -331,7 +331,7 @@ func (c *Core) eachPeer(f func(p PeerStatus, match uint64)) {
 type leaveJointEntry struct{ index, term uint64 }
 
 // attachLeaveJointEntry adds the entry to a request for a vote, in fields that raft does not use
-// there. Nodes of the first release name none, and get votes only by raft's rules.
+// there.
 func (c *Core) attachLeaveJointEntry(m *Message) {
 	if t := m.GetType(); t != raftpb.MsgVote && t != raftpb.MsgPreVote {
 		return

@@ -49,7 +49,7 @@ type peerHealth struct {
 	report wellness.Report // the peer's own word; it stands while the peer is silent
 	// For how long the peer has got none of this node's bytes, and this node none of the peer's.
 	outboundAge, inboundAge time.Duration
-	// The peer's notices, and its responses to pings. One of release 0.4.0 has neither.
+	// The peer's notices, and its responses to pings.
 	notices, pongs wellness.Silence
 	pongLinkAge    time.Duration // as the last response showed it
 	match          uint64        // the last index that the peer had acknowledged at the last tick

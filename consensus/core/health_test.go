@@ -367,7 +367,6 @@ func TestAPrimaryThatNoForwardedRequestReachesGivesWay(t *testing.T) {
 	n.expectStall(2, 2, 0)
 }
 
-// A node of release 0.4.0 sends no notices.
 func TestABackupThatStoresNothingLags(t *testing.T) {
 	n := nodesAfterFirstWrite(t, 3, nil)
 	n.nodes[3].held["disk"] = true
@@ -514,7 +513,7 @@ func TestCommitsDoNotWaitForReadsOfTheFiles(t *testing.T) {
 	n.agree(t)
 }
 
-// Node 2 stands in for release 0.6.0: it admits no objection, and hands back whatever it gets.
+// Node 2 admits no objection, and hands back whatever it gets.
 func TestNoLeaderHandsBackToTheNodeThatHandedOver(t *testing.T) {
 	n := othersOnStandby(t)
 	n.setLimits([]uint64{1}, []uint64{2}, []uint64{2})

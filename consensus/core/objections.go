@@ -138,7 +138,7 @@ func (c *Core) abandonLeader() {
 }
 
 // admitCandidate lets raft answer a node that stands against a failing leader. Its notice may still
-// be on its way, and a node of release 0.5.0 tells no objection.
+// be on its way, or its host may hold that back.
 func (c *Core) admitCandidate(m *Message) {
 	isRequest := m.GetType() == raftpb.MsgPreVote || m.GetType() == raftpb.MsgVote
 	if !isRequest || c.leader == 0 || c.leader != c.health.objections.Failing ||

@@ -34,7 +34,7 @@ func TestOnlyAMajorityMovesTheLeadAndKeepsItAway(t *testing.T) {
 	}
 }
 
-// A node of release 0.5.0 reads no objection, and a host can hold notices back.
+// A host can hold notices back.
 func TestBackupsLeaveAnOpposedPrimaryThatDoesNotListen(t *testing.T) {
 	n := nodesWithDefaultTimeouts(t, 1)
 	n.oppose(1, 2, 3)

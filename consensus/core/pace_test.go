@@ -111,7 +111,7 @@ func TestAPrimaryIsHeldToItsOwnHeartbeatInterval(t *testing.T) {
 	n.expectBackupsFollow(1)
 }
 
-// A node of release 0.4.0 does not say how often it sends heartbeats.
+// The leader's first notice, which says how often it sends heartbeats, may not have come yet.
 func TestAPrimaryWithoutNoticesIsNeverLate(t *testing.T) {
 	n := nodesAfterFirstWrite(t, 3, func(c *Config) { c.ElectionTick = stallTicks * 3 / 4 })
 	n.trickle(20*stallTicks, 20, 1)

@@ -18,9 +18,8 @@ type Notice struct {
 	// MaxHeartbeatInterval is the longest average interval between the sender's heartbeats while it
 	// leads and has the processor. Each operator configures the timeouts of its own node.
 	MaxHeartbeatInterval time.Duration
-	// A node of release 0.5.0 tells neither of these.
-	Work       Work
-	Objections LeaderObjections
+	Work                 Work
+	Objections           LeaderObjections
 }
 
 // An encoded notice has a byte of flags, two stalls, the age of the link, and the interval of
@@ -35,10 +34,9 @@ const (
 	flagStandby     = 1
 	flagProbation   = 2
 	flagLacksQuorum = 4
-	// Releases up to 0.6.0 send zeros for this flag, and for the two bits of the Objection.
-	flagIsolated   = 8
-	objectionShift = 4
-	objectionMask  = 3
+	flagIsolated    = 8
+	objectionShift  = 4
+	objectionMask   = 3
 )
 
 // Marshal encodes a notice.
@@ -69,7 +67,7 @@ func appendAge(b []byte, age time.Duration) []byte {
 	return binary.LittleEndian.AppendUint32(b, uint32(min(age.Milliseconds(), math.MaxUint32)))
 }
 
-// ParseNotice decodes a notice. ok is false if there is none, as from a node of release 0.4.0.
+// ParseNotice decodes a notice. ok is false if it is too short to be one.
 func ParseNotice(b []byte) (n Notice, ok bool) {
 	if len(b) < noticeSize {
 		return n, false

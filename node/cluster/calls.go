@@ -117,14 +117,10 @@ func (c *Channels) fetchLedgerReport(ctx context.Context,
 	return h, err
 }
 
-// fetchJSON sends a request without a body, and decodes the response into out. A node of an older
-// release does not know the request; out then stays as it was.
+// fetchJSON sends a request without a body, and decodes the response into out.
 func (c *Channels) fetchJSON(ctx context.Context, a peer.Address, k peer.Kind, maxBytes int,
 	tooLong error, out any) error {
 	text, err := c.callBuffered(ctx, a, k, nil, maxBytes, tooLong)
-	if refused := (*peer.RemoteError)(nil); errors.As(err, &refused) {
-		return nil
-	}
 	if err != nil {
 		return err
 	}

@@ -26,8 +26,7 @@ func (n *Nodes) VoterIDs() (ids []string) {
 // must be called before Run.
 func (c *Channels) UseAgreedClock(now func() (time.Time, error)) { c.agreedNow = now }
 
-// FetchClock asks a node for its clock, for package scheduler. One of an earlier release leaves
-// the reading as it is.
+// FetchClock asks a node for its clock, for package scheduler.
 func (c *Channels) FetchClock(ctx context.Context, id string, reading any) error {
 	a, ok := c.findAddress(id)
 	if !ok {

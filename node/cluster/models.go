@@ -4,7 +4,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 
@@ -53,8 +52,8 @@ func (c *Cluster) FetchModel(ctx context.Context, node, name string, to io.Write
 	})
 }
 
-// HasModel reports whether this node or another one has a file. A node of an older release has
-// none. An error means that the node did not answer.
+// HasModel reports whether this node or another one has a file. An error means that the node did
+// not tell.
 func (c *Cluster) HasModel(ctx context.Context, node, name string) (bool, error) {
 	if node == c.selfID() {
 		return c.cfg.Models().HasFile(name), nil
@@ -64,9 +63,6 @@ func (c *Cluster) HasModel(ctx context.Context, node, name string) (bool, error)
 		return false, errNoAddress
 	}
 	response, err := c.callBuffered(ctx, a, peer.KindHasModel, []byte(name), 1, errTooLong)
-	if errors.As(err, new(*peer.RemoteError)) {
-		return false, nil
-	}
 	return err == nil && len(response) == 1, err
 }
 

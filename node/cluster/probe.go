@@ -20,7 +20,7 @@ func (c *Channels) ProbeLink(ctx context.Context, nodeID string) error {
 	}
 	_, err := c.manager.CallUnary(ctx, a, peer.KindPing, make([]byte, linkProbeBytes))
 	if _, refused := errors.AsType[*peer.RemoteError](err); refused {
-		return nil // a node of an older release, which has got the message
+		return nil // a joining node may not know this one yet, which is no fault of the link
 	}
 	return err
 }

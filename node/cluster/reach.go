@@ -36,9 +36,8 @@ func (c *Cluster) probeJoiner(ctx context.Context, id, address string) error {
 	}
 	failure, err := c.manager.CallOnce(ctx, peer.Address{NodeID: id, Address: address},
 		peer.KindDialBack, []byte(own.Address))
-	_, isOlder := errors.AsType[*peer.RemoteError](err) // it answers, and does not know the call
 	switch {
-	case err != nil && !isOlder:
+	case err != nil:
 		return fmt.Errorf("the primary does not reach it: %w", err)
 	case len(failure) > 0:
 		return fmt.Errorf("it does not reach the primary: %s", failure)

@@ -25,7 +25,7 @@ func (c *Channels) Close() error {
 		var calls sync.WaitGroup
 		for _, a := range c.peerAddresses() {
 			calls.Go(func() {
-				_, _ = c.manager.CallOnce(ctx, a, peer.KindStopped, nil) // older nodes refuse it
+				_, _ = c.manager.CallOnce(ctx, a, peer.KindStopped, nil) // only a notice
 			})
 		}
 		calls.Wait()

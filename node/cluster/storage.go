@@ -80,7 +80,7 @@ func (s peerServer) handleStorage(_ context.Context, _ *channel.Remote, _ peer.L
 }
 
 // PollStorage implements operator.Node. A node that does not answer keeps its last report, so that
-// silence hides no damage. Nodes of older versions have none.
+// silence hides no damage.
 func (c *Cluster) PollStorage(ctx context.Context) []scrub.Report {
 	cache := &c.storage
 	cache.Lock()

@@ -14,9 +14,8 @@ import (
 )
 
 // A multiplexed connection (mux) carries many short calls at the same time, so that they share
-// system calls. It begins with a call of KindMux. Nodes of older releases refuse that, and get a
-// connection for each call. After that every message begins with the id of its call, u32 little
-// endian:
+// system calls. It begins with a call of KindMux. After that every message begins with the id of
+// its call, u32 little endian:
 //
 //	wireRequest  number, kind, request        a call
 //	wireRequest  number                       the caller has given up
@@ -71,10 +70,8 @@ func (m *Manager) CallUnary(ctx context.Context, a Address, k Kind,
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrNotSent, err)
 		}
-		if t != nil {
-			if response, err = t.roundTrip(ctx, k, req); !errors.Is(err, errMuxEnded) {
-				return response, err
-			}
+		if response, err = t.roundTrip(ctx, k, req); !errors.Is(err, errMuxEnded) {
+			return response, err
 		}
 	}
 	err = m.Call(ctx, a, k, req, func(piece []byte) error {
@@ -85,13 +82,10 @@ func (m *Manager) CallUnary(ctx context.Context, a Address, k Kind,
 }
 
 // ensureMux returns the mux to a node. If there is none, it opens one and waits until it is open.
-// For a node of an older release, it returns nil without an error. Such a node is asked again once
-// the pool has forgotten its response.
 func (m *Manager) ensureMux(ctx context.Context, p *connPool, a Address) (*muxConn, error) {
-	var refused *RemoteError
 	p.mu.Lock()
 	t := p.mux
-	first := t == nil || t.unusableReason() != nil && !errors.As(t.unusableReason(), &refused)
+	first := t == nil || t.unusableReason() != nil
 	if first {
 		t = &muxConn{
 			slots: make(chan struct{}, m.limits.MuxCalls), ready: make(chan struct{}),
@@ -111,11 +105,7 @@ func (m *Manager) ensureMux(ctx context.Context, p *connPool, a Address) (*muxCo
 	if t.link != nil {
 		return t, nil // if it has ended meanwhile, its method roundTrip returns errMuxEnded
 	}
-	err := t.unusableReason()
-	if errors.As(err, &refused) {
-		return nil, nil
-	}
-	return nil, err
+	return nil, t.unusableReason()
 }
 
 // dialAndRead opens the mux, and reads until it ends.

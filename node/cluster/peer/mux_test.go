@@ -90,16 +90,13 @@ func TestShortCallsShareAConnection(t *testing.T) {
 		"connections after a long request, which has one to itself")
 }
 
-// A node of an earlier release gets a connection for each call.
-func TestNodesWithoutMux(t *testing.T) {
+func TestARefusedMuxSendsNoCall(t *testing.T) {
 	b, a := serving(t, map[Kind]Handler{KindForward: echo}), newNode(t, nil)
-	for range 3 {
-		if got, err := a.callUnary(b, "one two"); err != nil ||
-			string(got) != "onetwo" {
-			t.Fatalf("%q, %v", got, err)
-		}
-	}
-	// Such a node can call this one, too.
+	fixture.Fails(t, fixture.Err(a.callUnary(b, "one two")), ErrNotSent)
+}
+
+func TestAUnaryHandlerAlsoServesACallWithItsOwnConnection(t *testing.T) {
+	a := newNode(t, nil)
 	c := unaryConfig(t, repeated)
 	if got, err := a.call(c.at(), KindForward, "3 x"); err != nil ||
 		strings.Join(got, "|") != "xxx" {

@@ -7,8 +7,7 @@ import (
 
 // This file finds out whether the bytes of a bulk connection arrive. Pings do not show that: a path
 // with a wrong MTU carries them, and drops everything large. So each pong counts the bytes that
-// have come over the bulk connection beside it, and an idle one carries a large probe. Nodes of
-// release 0.4.0 send empty pongs, and get no probes.
+// have come over the bulk connection beside it, and an idle one carries a large probe.
 
 const (
 	progressSize = 8 // of the counter in a pong, as u64 little endian

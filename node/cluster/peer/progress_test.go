@@ -125,8 +125,7 @@ func TestTheAgeOfALink(t *testing.T) {
 	}
 }
 
-// A node of release 0.4.0 would close a connection that carries a probe.
-func TestAnEmptyPongCausesNoProbe(t *testing.T) {
+func TestAPongWithoutACounterIsIgnored(t *testing.T) {
 	m := &Manager{limits: Limits{}.withDefaults()}
 	urgent := newSendQueue(m, Address{}, purposeUrgent, queueLimits{})
 	urgent.sibling = newSendQueue(m, Address{}, purposeBulk, queueLimits{})

@@ -44,7 +44,7 @@ var remedies = map[string]string{
 	"ModelTimeout":               "lower the load, or raise models.timeout",
 	"PrimaryNotFound":            "check the interface's redirections, and the links between the nodes",
 	"SessionCapExhausted":        "close idle connections, or raise max_open_sessions_soft",
-	"TimeUnavailable":            "check the links between the nodes, and upgrade nodes before 0.4.0",
+	"TimeUnavailable":            "check the links between the nodes",
 	"TooManyEventReaders":        "spread the readers of events over more nodes",
 	"TooManyPendingTransactions": "lower the load, and check the links between the nodes",
 	"TransactionTooLarge":        "write less in one request, or raise ledger.max_transaction_size",

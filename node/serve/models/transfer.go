@@ -23,8 +23,7 @@ const (
 	fetchIdleTimeout = 20 * time.Second
 	// progressLogInterval is the time between two lines of the log about a download.
 	progressLogInterval = 10 * time.Second
-	// offsetMark follows the name in a request for the rest of a file, before the offset. Nodes up
-	// to 0.4.0 refuse such a request.
+	// offsetMark follows the name in a request for the rest of a file, before the offset.
 	offsetMark = "@"
 )
 
@@ -88,30 +87,22 @@ func (s *Store) continueDownload(ctx context.Context, node string, n sealed.Name
 		if had > 0 {
 			request += offsetMark + strconv.FormatInt(had, 10)
 		}
-		err := s.receive(ctx, node, request, 0, d)
-		if err != nil && had > 0 && d.have == had && isRefusal(err) {
-			err = s.receive(ctx, node, n.String(), had, d)
-		}
+		err := s.receive(ctx, node, request, d)
 		if err == nil || d.failed != nil || d.have == had || d.have == d.size || ctx.Err() != nil {
 			return err
 		}
 	}
 }
 
-// isRefusal reports whether a node has answered that it does not send what was asked for.
-func isRefusal(err error) bool { return strings.Contains(err.Error(), errNoCopy.Error()) }
-
-// receive makes one request, and adds its response to a download, without its first skip bytes.
-func (s *Store) receive(ctx context.Context, node, request string, skip int64, d *download) error {
+// receive makes one request, and adds its response to a download.
+func (s *Store) receive(ctx context.Context, node, request string, d *download) error {
 	ctx, timer := silence.WithTimeout(ctx, fetchIdleTimeout)
 	defer timer.Stop()
 	loggedAt := time.Now()
 	return s.cfg.Nodes.FetchModel(ctx, node, request, writerFunc(func(p []byte) (int, error) {
 		timer.Progress()
 		defer timer.Progress()
-		known := min(skip, int64(len(p)))
-		skip -= known
-		if _, err := d.Write(p[known:]); err != nil {
+		if _, err := d.Write(p); err != nil {
 			return 0, err
 		}
 		if time.Since(loggedAt) >= progressLogInterval {
@@ -132,7 +123,6 @@ func (s *Store) dropDownloads(drop func(sealed.Name) bool) {
 	}
 }
 
-// errNoCopy has the same text in all releases, and isRefusal looks for that.
 var errNoCopy = errors.New("it has no good copy of that file")
 
 // SendFile writes a file for another node, or its rest if the request has an offset. It has the

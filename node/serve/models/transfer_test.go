@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"testing"
 
 	"concordat/tests/fixture"
@@ -14,23 +13,19 @@ import (
 // brokenLink carries one piece of each transfer, and lets no other one begin until it is mended.
 type brokenLink struct {
 	Nodes
-	isOld, isDown bool
-	carried       int
+	isDown  bool
+	carried int
 }
 
 func (l *brokenLink) FetchModel(ctx context.Context, node, request string, to io.Writer) error {
-	switch {
-	case l.isDown:
+	if l.isDown {
 		return errors.New("no route")
-	case l.isOld && strings.Contains(request, offsetMark):
-		return fmt.Errorf("the other node says: %s", errNoCopy)
 	}
-	breaks := !l.isOld || l.carried == 0
 	err := l.Nodes.FetchModel(ctx, node, request, writerFunc(func(p []byte) (int, error) {
 		if l.isDown {
 			return 0, io.ErrClosedPipe
 		}
-		l.carried, l.isDown = l.carried+len(p), breaks
+		l.carried, l.isDown = l.carried+len(p), true
 		return to.Write(p)
 	}))
 	if l.isDown && err != nil {
@@ -40,25 +35,20 @@ func (l *brokenLink) FetchModel(ctx context.Context, node, request string, to io
 }
 
 func TestATransferGoesOnWhereItBroke(t *testing.T) {
-	for _, isOld := range []bool{false, true} {
-		w := newTestService(t, 2)
-		backup := w.nodes[1]
-		link := &brokenLink{Nodes: backup.cfg.Nodes, isOld: isOld}
-		backup.cfg.Nodes = link
-		w.vote("m", termsOf(large))
-		w.upload("m", large)
-		want := len(fixture.File(t, w.nodes[0].requireFiles(1)[0]))
-		for range want/copyBufferSize + 1 {
-			w.runUntilIdle()
-			link.isDown = false
-		}
-		backup.requireOutput("m", 2)
-		backup.requireFiles(1)
-		if isOld { // it sends the first piece again
-			want += copyBufferSize
-		}
-		fixture.Equal(t, link.carried, want, "bytes")
+	w := newTestService(t, 2)
+	backup := w.nodes[1]
+	link := &brokenLink{Nodes: backup.cfg.Nodes}
+	backup.cfg.Nodes = link
+	w.vote("m", termsOf(large))
+	w.upload("m", large)
+	want := len(fixture.File(t, w.nodes[0].requireFiles(1)[0]))
+	for range want/copyBufferSize + 1 {
+		w.runUntilIdle()
+		link.isDown = false
 	}
+	backup.requireOutput("m", 2)
+	backup.requireFiles(1)
+	fixture.Equal(t, link.carried, want, "bytes")
 }
 
 func TestAWrongPartCostsNoGoodSource(t *testing.T) {

@@ -64,8 +64,6 @@ type survey struct {
 	// time of such a survey, this one or an earlier one.
 	isShared  bool
 	confirmed int64
-	// lacksClocks is set if a majority has responded, but too few are of a release that tells.
-	lacksClocks bool
 }
 
 // reaches reports whether a reading of the node's clock is close enough to the survey.
@@ -121,18 +119,14 @@ func (c *Clock) surveyVoters() *survey {
 	s := &survey{local: c.Local().UnixMilli()}
 	readings := c.fetchReadings()
 	var clocks []int64
-	majority, responses, settled := cap(readings)/2+1, 0, false
+	majority, settled := cap(readings)/2+1, false
 	for left := cap(readings); left > 0 && !settled; left-- {
-		r := <-readings
-		if r.NodeID != "" {
-			responses++
-		}
-		if r.Clock > 0 {
+		if r := <-readings; r.Clock > 0 {
 			clocks = append(clocks, r.Clock)
 			s.agreed, settled = majorityClock(clocks, majority)
 		}
 	}
-	s.isShared, s.lacksClocks = settled && majority > 1, s.agreed == 0 && responses >= majority
+	s.isShared = settled && majority > 1
 	if skew := s.local - s.agreed; s.agreed != 0 && max(skew, -skew) <= maxSkewMillis {
 		s.agreed = s.local
 	}

@@ -13,8 +13,8 @@ import (
 
 const (
 	years = 30_000 * time.Hour
-	// In the place of a skew: a node that does not respond, and one of an earlier release.
-	silent, older = time.Duration(1), time.Duration(2)
+	// In the place of a skew: a node that does not respond, and one that tells no clock.
+	silent, empty = time.Duration(1), time.Duration(2)
 )
 
 // newSkewedClock returns the clock of the first of some voters, and counts its calls.
@@ -28,7 +28,7 @@ func newSkewedClock(skews []time.Duration, calls *atomic.Int64) *Clock {
 			switch i, _ := strconv.Atoi(id); skews[i] {
 			case silent:
 				<-ctx.Done()
-			case older:
+			case empty:
 			default:
 				reading.(*Reading).Clock = time.Now().Add(skews[i]).UnixMilli()
 			}
@@ -50,13 +50,13 @@ func TestNoMinorityMovesTheTimeAhead(t *testing.T) {
 		{voters: skews{0, years, -years}},
 		{voters: skews{0, -years, 0}},
 		{voters: skews{0, 0, silent}},
-		{voters: skews{0, 0, older}},
+		{voters: skews{0, 0, empty}},
 		{voters: skews{years, 0}},
 		{voters: skews{years, years, 0, 0, 0}},
 		{voters: skews{years, 0, silent}, waits: surveyTimeout},
 		{voters: skews{years, years, 0}, want: years},
 		{voters: skews{years}, want: years},
-		{voters: skews{years, silent, older}, waits: surveyTimeout, fails: true},
+		{voters: skews{years, silent, empty}, waits: surveyTimeout, fails: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()

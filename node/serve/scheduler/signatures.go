@@ -34,7 +34,7 @@ func (c *Clock) isAlone() bool { return len(c.Voters()) <= 1 }
 // word the time stands still.
 //
 // It is earlier than previous only if a majority refutes that, and none has ever confirmed it to
-// this node. An older primary, or the only node of a recovery, could otherwise stop the time for
+// this node. A primary before it, or the only node of a recovery, could otherwise stop the time for
 // ever with one signature.
 func (c *Clock) SignatureTime(previous, recorded int64) int64 {
 	if c.isAlone() {
@@ -44,9 +44,9 @@ func (c *Clock) SignatureTime(previous, recorded int64) int64 {
 		c.refresh()
 		c.surveying.Unlock()
 	}
-	local, last, good := c.Local(), c.last.Load(), c.lastGood.Load()
+	local, good := c.Local(), c.lastGood.Load()
 	switch {
-	case last != nil && last.lacksClocks, good == nil && previous == 0:
+	case good == nil && previous == 0:
 		return max(local.UnixMilli(), previous, recorded)
 	case good == nil:
 		return max(previous, recorded)

@@ -28,7 +28,7 @@ func TestTheTimeOfASignature(t *testing.T) {
 		"the only clock is set back":  {nil, skews{-years}, before, -years, before},
 		"one host has signed ahead":   {nil, skews{0, 0, years}, years, before, 0},
 		"a transaction has that time": {nil, skews{0, 0, 0}, years, years, years},
-		"the others are too old":      {nil, skews{0, older, older}, before, before, 0},
+		"the others tell no clock":    {nil, skews{0, empty, empty}, before, before, before},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began, voters := time.Now(), slices.Clone(c.voters)

@@ -22,7 +22,7 @@ type Offer struct {
 	From string // the node that offers it, for Source
 	// Begins is the first entry of the ledger that this node can read.
 	Begins ledger.Seqno
-	// Earlier means that an earlier service made it. Nodes up to 0.5.0 do not say so.
+	// Earlier means that an earlier service made it.
 	Earlier bool
 }
 

@@ -64,9 +64,6 @@ func (p *allOf) Authenticate(c *frontend.Context) (*frontend.Identity, error) {
 	return id, nil
 }
 
-// NeedsChain implements frontend.ChainPolicy.
-func (p *allOf) NeedsChain(c *frontend.Context) bool { return c.NeedsChain(p.parts) }
-
 // jointAccount returns the account of a conjunction. Several accounts make one of their own: the
 // bearers of tokens behind a gateway must not share the account of its certificate.
 func jointAccount(id *frontend.Identity) string {

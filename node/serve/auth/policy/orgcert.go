@@ -53,17 +53,6 @@ func (v *orgVerdict) holds(version tablesVersion, now time.Time) bool {
 		!now.Before(v.valid.NotBefore) && !now.After(v.valid.NotAfter)
 }
 
-// NeedsChain implements frontend.ChainPolicy. An authority is a feature that all nodes must have.
-func (p *orgPolicy) NeedsChain(c *frontend.Context) (found bool) {
-	if tx := c.Tx(); tx != nil {
-		tx.Map(tables.OrgAuthoritiesTable).ForEach(func(_, _ []byte) bool {
-			found = true
-			return false
-		})
-	}
-	return found
-}
-
 func (p *orgPolicy) authenticateChain(c *frontend.Context) (*frontend.Identity, error) {
 	switch {
 	case c.Session.PeerDER == nil:

@@ -64,21 +64,3 @@ func TestAnOpenSessionFollowsItsChain(t *testing.T) {
 	memory.Write(w.state.store, func(tx *kv.Tx) { tables.OrgAuthorities.Delete(tx, "north") })
 	expect(other, "401", "no chain leads")
 }
-
-// A primary of an earlier release would not know a user whose chain it is sent.
-func TestAChainIsForwardedOnlyOnceThereIsAnAuthority(t *testing.T) {
-	w := newWorld(t, nil)
-	needs := func(policies ...frontend.Policy) bool {
-		c := &frontend.Context{Frontend: w.front}
-		defer c.Tx().Release()
-		return c.NeedsChain(policies)
-	}
-	both := fixture.Must(AllOf([]frontend.Policy{fixed.JWT(), fixed.OrgCert()}))(t)
-	fixture.Equal(t, needs(fixed.OrgCert(), both), false)
-	memory.Write(w.state.store, func(tx *kv.Tx) {
-		fixture.Check(t, tables.OrgAuthorities.Put(tx, "north", string(pki.CA(t, "root", nil).PEM)))
-	})
-	fixture.Equal(t, needs(fixed.UserCert(), fixed.OrgCert()), true)
-	fixture.Equal(t, needs(both), true)
-	fixture.Equal(t, needs(fixed.UserCert()), false)
-}

@@ -93,8 +93,8 @@ func (c *Context) wantsEffect() bool {
 		(c.wait.requested || c.Req.Attempt() != "")
 }
 
-// relayExecution takes over what the primary said. One of an earlier release passes on any header
-// of the application, but it names the transaction of each request that wrote.
+// relayExecution takes over what the primary said. A response that names a transaction was
+// executed, whatever its headers say.
 func (c *Context) relayExecution() {
 	c.Resp.NotExecuted = mayDenyExecution(c.Resp) && c.Resp.Get(server.HeaderExecuted) == "no"
 	c.Resp.Del(server.HeaderExecuted)

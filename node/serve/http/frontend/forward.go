@@ -152,7 +152,7 @@ func (c *Context) buildForwardedRequest(budget time.Duration) *ForwardedRequest 
 	}
 	return &ForwardedRequest{
 		View: c.Session.View, Timeout: budget, Peer: c.peerToForward(), Client: client,
-		Method: c.SentMethod(), Target: c.Req.Target, Fields: c.fieldsToForward(),
+		Method: c.SentMethod(), Target: c.Req.Target, Fields: c.Req.Fields,
 		Body: c.Req.Body,
 	}
 }

@@ -86,9 +86,8 @@ func (r *ForwardedRequest) Marshal() ([]byte, error) {
 	return appendBytes(b, r.Body), nil
 }
 
-// A mark comes between the target and the client's address. Nodes of earlier releases refuse
-// further parts in a message, and would show a header to the application, but ignore a fragment
-// after a query. No client can forge one, since no server accepts control bytes in a target.
+// A mark comes between the target and the client's address. No client can forge one, since no
+// server accepts control bytes in a target.
 const (
 	markAfterQuery = "##\x00"
 	markAfterPath  = "?#\x01" // of the same length

@@ -31,7 +31,7 @@ type headLimit struct {
 	originBytes int // 0 unless a page of a browser asks
 }
 
-// parseHeadLimit ignores a malformed limit, as nodes of earlier releases ignore any.
+// parseHeadLimit ignores a malformed limit.
 func parseHeadLimit(req *server.Request) headLimit {
 	text, ok := req.Lookup(headerLimit)
 	if !ok {

@@ -167,7 +167,7 @@ func (c *Context) IgnoresKey() bool {
 }
 
 // reportIgnoredKey marks the finished response: also the 504 of a wait, which invites a retry.
-// Primary and backup both call it, since either may have an older release or deployment.
+// Primary and backup both call it, since either may have an older deployment.
 func (c *Context) reportIgnoredKey() {
 	ignored := c.IgnoresKey() || c.relayed && c.Resp.Get(headerKeyEffect) == "ignored"
 	if !ignored {
@@ -260,7 +260,7 @@ func (c *Context) storeResponse() error {
 	return c.Frontend.keys.Put(c.Ledger(), c.tx, &k.Request, kind, response)
 }
 
-// notStoredResponse takes the place of a response with this status. Only nodes before 0.4.0 send it
+// notStoredResponse takes the place of a response with this status. It is stored, and never sent
 // as it is.
 func notStoredResponse(status int) *server.Response {
 	var resp server.Response

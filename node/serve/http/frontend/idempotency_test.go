@@ -503,8 +503,4 @@ func TestAnIdempotentRequestRunsOnlyWhereItsKeyCounts(t *testing.T) {
 	})
 	fixture.Contains(t, p.send("POST", "/claim", "a", keyHeader, "k", headerWait, wait),
 		CodeNotIdempotent)
-
-	c := &Context{Req: &server.Request{}, wait: waitOptions{idempotent: true}}
-	_, err := parseReadHeader(&server.Request{Fields: c.fieldsToForward()})
-	fixture.Fails(t, err, "needs a newer primary", "at a primary of an earlier release")
 }

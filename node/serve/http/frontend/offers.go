@@ -8,7 +8,7 @@ import (
 )
 
 // This file spares a client from uploading a body only to learn what its endpoint lacks
-// (docs/spec/http.md, What an endpoint offers). Nodes before 0.7.0 ignore both headers.
+// (docs/spec/http.md, What an endpoint offers).
 const (
 	// headerFallback with the value "receipt" accepts a receipt where there can be no proof.
 	headerFallback = "x-concordat-fallback"

@@ -1,33 +1,14 @@
 package frontend
 
-import (
-	"slices"
-
-	"concordat/node/serve/http/server"
-)
-
-// ChainPolicy is a Policy that may read the certificates which a client sent after its own.
-type ChainPolicy interface {
-	// NeedsChain reports whether they must travel with a forwarded request. It is false while the
-	// primary may be of a release before 0.5.0, which takes them for a part of the first.
-	NeedsChain(*Context) bool
-}
-
-// NeedsChain reports whether one of some policies is a ChainPolicy that does.
-func (c *Context) NeedsChain(policies []Policy) bool {
-	return slices.ContainsFunc(policies, func(p Policy) bool {
-		chained, ok := p.(ChainPolicy)
-		return ok && chained.NeedsChain(c)
-	})
-}
+import "concordat/node/serve/http/server"
 
 // chainMark begins a list of certificates, each with its length. No certificate begins with it.
 const chainMark = 0
 
-// peerToForward returns the client's certificate in DER, or its chain if the primary needs that.
+// peerToForward returns the client's certificate in DER, or its chain if it has sent one.
 func (c *Context) peerToForward() []byte {
 	s := c.Session
-	if len(s.PeerIssuers) == 0 || !c.NeedsChain(c.Endpoint.Auth) {
+	if len(s.PeerIssuers) == 0 {
 		return s.PeerDER
 	}
 	b := appendBytes([]byte{chainMark}, s.PeerDER)

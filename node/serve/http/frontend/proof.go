@@ -30,9 +30,8 @@ const ProofsTable = "ccf.internal.concordat.proofs"
 // CodeNotProvable refuses a request whose answer could not be proven.
 const CodeNotProvable = "NotProvable"
 
-// proofGuard is the first header of a forwarded request that asks for a proof, or for a safe
-// repeat. A primary of an earlier release would ignore that wish. It refuses this header, and
-// quotes it.
+// proofGuard is a header that a backup node of 0.7.0 puts first into a forwarded request that asks
+// for a proof, or for a safe repeat. The primary must drop it.
 var proofGuard = server.Field{
 	Name: headerRead, Value: "a safe repeat or a proof, which needs a newer primary",
 }
@@ -40,15 +39,6 @@ var proofGuard = server.Field{
 // needsPrimaryForProof reports whether the request may become a transaction, whatever its mode.
 func (c *Context) needsPrimaryForProof() bool { return c.wait.proof && c.Endpoint.ProvenApp != nil }
 
-// fieldsToForward returns the request's headers for the primary.
-func (c *Context) fieldsToForward() []server.Field {
-	if !c.wait.proof && !c.wait.idempotent {
-		return c.Req.Fields
-	}
-	return append([]server.Field{proofGuard}, c.Req.Fields...)
-}
-
-// withoutProofGuard undoes fieldsToForward.
 func withoutProofGuard(fields []server.Field) []server.Field {
 	if len(fields) > 0 && fields[0] == proofGuard {
 		return fields[1:]
