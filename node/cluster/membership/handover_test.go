@@ -9,11 +9,20 @@ import (
 	"strings"
 	"testing"
 
+	"concordat/governance/features"
 	"concordat/governance/tables"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/tests/fixture"
 )
+
+// newDeclaringNode returns a node that declares its program, as each does that offers a key.
+func newDeclaringNode(t *testing.T, address string) *node {
+	n := newNode(t, address)
+	csr := &n.info.CertificateSigningRequest
+	*csr = features.OfOldestPeer().Declare([]byte(*csr))
+	return n
+}
 
 // handedOver sends the request of a node that offers a key, and returns the response's bytes.
 func (w *testEnv) handedOver(n *node, h *Handover) []byte {
@@ -24,7 +33,7 @@ func (w *testEnv) handedOver(n *node, h *Handover) []byte {
 }
 
 func TestSecretsAreSealedForTheNodeThatAsks(t *testing.T) {
-	w, n := newTestEnv(t, tables.ServiceOpening), newNode(t, here)
+	w, n := newTestEnv(t, tables.ServiceOpening), newDeclaringNode(t, here)
 	h := fixture.Must(NewHandover(rand.Reader, n.key))(t)
 	service, id := w.give.Key.ID(), n.id
 	body := w.handedOver(n, h)
@@ -63,7 +72,7 @@ func TestSecretsAreSealedForTheNodeThatAsks(t *testing.T) {
 
 // TestServicesThatKnowNothingOfIt: CCF's answers are not sealed inside TLS.
 func TestServicesThatKnowNothingOfIt(t *testing.T) {
-	w, n := newTestEnv(t, tables.ServiceOpening), newNode(t, here)
+	w, n := newTestEnv(t, tables.ServiceOpening), newDeclaringNode(t, here)
 	h := fixture.Must(NewHandover(rand.Reader, n.key))(t)
 	a := w.joined(n, true)
 	got := fixture.Must(h.ParseResponse(fixture.Must(a.Encode())(t), w.give.Key.ID(), n.id))(t)
@@ -73,8 +82,8 @@ func TestServicesThatKnowNothingOfIt(t *testing.T) {
 }
 
 func TestAnOfferOfSomebodyElseIsRefused(t *testing.T) {
-	w, n, thief := newTestEnv(t, tables.ServiceOpening), newNode(t, here),
-		newNode(t, "127.0.0.1:2")
+	w, n, thief := newTestEnv(t, tables.ServiceOpening), newDeclaringNode(t, here),
+		newDeclaringNode(t, "127.0.0.1:2")
 	h := fixture.Must(NewHandover(rand.Reader, thief.key))(t)
 	req := fixture.Must(ParseRequest(fixture.Must(h.Encode(&n.info, nil, nil))(t)))(t)
 	a := fixture.Must(w.requestJoin(req, n.cert, true))(t)
@@ -95,7 +104,7 @@ func TestAnOfferOfSomebodyElseIsRefused(t *testing.T) {
 
 // The node waits for the members' vote, and asks again with the same key.
 func TestAnOpenServiceSealsToo(t *testing.T) {
-	w, n := newTestEnv(t, tables.ServiceOpen), newNode(t, here)
+	w, n := newTestEnv(t, tables.ServiceOpen), newDeclaringNode(t, here)
 	h := fixture.Must(NewHandover(rand.Reader, n.key))(t)
 	service, id := w.give.Key.ID(), n.id
 	if a := fixture.Must(h.ParseResponse(w.handedOver(n, h), service,
