@@ -175,7 +175,7 @@ e2e: need-go ## the other end-to-end tests, and those of the tests' own tools
 	@bash tests/run/ccf-python >/dev/null
 	@$(GOTEST) -timeout 1h -p $(E2E_JOBS) $$(bash tests/run/test-packages e2e)
 
-years: need-go ## a consortium's life by the manual, with a power cut after each event: FOUNDER=VERSION begins with that release, from 0.2.0 on, FIVE=1 has five nodes for a while, LINKS=100mbit,80ms runs it over slow links
+years: need-go ## a consortium's life by the manual, with a power cut after each event: FOUNDER=previous begins with the last release, FOUNDER=by-hand with that and without init, FIVE=1 has five nodes for a while, LINKS=100mbit,80ms runs it over slow links
 	$(GOTEST) ./tests/e2e/years -founder $(or $(FOUNDER),today) -five=$(or $(FIVE),0) -count=1 -v -timeout 30m
 
 hours: need-go ## five organisations over slow links, under load, faults, votes and a rival (needs root): DURATION=2h also judges trends, SEED=N draws other faults, RECORDS=DIR keeps the records
@@ -243,7 +243,7 @@ storms: need-go ## a rekey every second for a minute, a thousand proposals voted
 
 powercuts: need-go ## power cuts with a lasting fault, then at random moments of a recovery: three real nodes and followers
 	$(GOTEST) ./tests/e2e/powercut -run TestLastingFaults -rounds 30 -within 60s -count=1 -v -timeout 1h $(POWERCUTS_ARGS)
-	$(GOTEST) ./tests/e2e/powercut -run SecondRelease -older -count=1 -v -timeout 1h
+	$(GOTEST) ./tests/e2e/powercut -run FoundedByHand -by-hand -count=1 -v -timeout 1h
 	$(GOTEST) ./tests/e2e/powercut -run TestRandomCuts -rounds 30 -count=1 -v -timeout 1h $(POWERCUTS_ARGS)
 
 damage: need-go ## each kind of file of a node, a follower and a backup is removed, cut and changed: SEED=N repeats a run
@@ -258,7 +258,8 @@ soak: storms powercuts damage ## what is run now and then, hours: 5000 simulatio
 	$(GOTEST) ./tests/robustness -run 'TestDeaths$$' -deaths 30m -count=1 -v -timeout 1h $(ROBUSTNESS_ARGS)
 	$(GOTEST) ./tests/e2e/moves -long -count=1 -v
 	now=$$(date +%s); $(MAKE) hours DURATION=2h SEED=$$now RECORDS=.cache/hours/$$now
-	for version in $$(sed -n '/^0\.2\.0 /,$$s/ .*//p' tests/revision/releases.txt); do $(MAKE) years FOUNDER=$$version || exit; done
+	$(MAKE) years FOUNDER=previous
+	$(MAKE) years FOUNDER=by-hand
 	$(MAKE) years FIVE=1 LINKS=100mbit,80ms
 	$(MAKE) robustness LINKS=100mbit,80ms
 	$(MAKE) robustness ROBUSTNESS_ARGS='-run NoElection -steady 30m -v'

@@ -18,10 +18,10 @@ import (
 	"concordat/tests/service"
 )
 
-// Upgrades a service of the first release as `concordat upgrade plan` says. Meanwhile nodes of both
-// versions are primary, write and read in one service.
+// Upgrades a service of the previous release as `concordat upgrade plan` says. Meanwhile nodes of
+// both versions are primary, write and read in one service.
 func TestAnUpgradeNodeByNode(t *testing.T) {
-	released := fixture.Must(revision.Build(fixture.Root(t), revision.First,
+	released := fixture.Must(revision.Build(fixture.Root(t), revision.Newest().Commit,
 		"./node/cmd/concordat"))(t)
 	rules := fixture.Must(exec.Command(released, "gov", "constitution").Output())(t)
 	w := startService(t, service.Options{
@@ -34,9 +34,6 @@ func TestAnUpgradeNodeByNode(t *testing.T) {
 		service.Action{Name: "set_node_replacement", Args: service.Args{}})
 	led := map[bool]bool{}
 	for range 3 {
-		if len(led) > 0 && w.nextPlanStep().Node == "" { // now a node can act on set_code_upgrade
-			w.passPlanStep("Vote for the upgrade", "upgrade.json")
-		}
 		next := w.nextPlanStep()
 		i := slices.IndexFunc(w.Nodes(), func(n *sandbox.Node) bool {
 			return strings.HasSuffix(next.Commands[0], n.ID)
@@ -62,21 +59,15 @@ func TestAnUpgradeNodeByNode(t *testing.T) {
 	w.auditLedgers()
 }
 
-// Nodes before 0.4.0 do not know the request to dial back.
-func TestANodeOfAnEarlierReleaseIsReached(t *testing.T) {
-	for _, release := range append(revision.Since("0.3.0"), revision.Releases()[0]) {
-		t.Run(release.Version, func(t *testing.T) {
-			released := fixture.Must(revision.Build(fixture.Root(t), release.Commit, "./node/cmd/concordat"))(t)
-			// The service has no app: the usual one needs features that the first release lacks.
-			w := &testService{Service: service.Start(t,
-				service.Options{Nodes: 1, JoinerBinary: released})}
-			w.Pass(service.Action{Name: "add_virtual_host_data", Args: service.Args{
-				"host_data": fmt.Sprintf("%x", sha256.Sum256(fixture.File(t, released))),
-			}})
-			n := w.addPendingNode()
-			w.Pass(sandbox.ReplacementActions(n.ID, "", time.Now())...)
-			fixture.Check(t, w.WaitPartOfNetwork(t.Context(), n))
-			w.Pass(service.Action{Name: "trigger_ledger_chunk"}) // its commit needs both nodes
-		})
-	}
+func TestANodeOfThePreviousReleaseJoins(t *testing.T) {
+	released := fixture.Must(revision.Build(fixture.Root(t), revision.Newest().Commit,
+		"./node/cmd/concordat"))(t)
+	w := startService(t, service.Options{Nodes: 1, JoinerBinary: released})
+	w.Pass(service.Action{Name: "add_virtual_host_data", Args: service.Args{
+		"host_data": fmt.Sprintf("%x", sha256.Sum256(fixture.File(t, released))),
+	}})
+	n := w.addPendingNode()
+	w.Pass(sandbox.ReplacementActions(n.ID, "", time.Now())...)
+	fixture.Check(t, w.WaitPartOfNetwork(t.Context(), n))
+	w.Write(n, 5) // their commit needs both nodes
 }

@@ -3,7 +3,6 @@
 package powercut
 
 import (
-	"crypto/sha256"
 	"fmt"
 	"os"
 	"strings"
@@ -17,18 +16,13 @@ import (
 	"concordat/tests/service"
 )
 
-// A release founds a service, which is upgraded as docs/UPGRADE.md says. It loses power with one,
-// two and three new nodes. Alice never votes, since the others are a majority.
-func TestPowerCutsDuringAnUpgrade(t *testing.T) {
-	t.Parallel()
-	for _, release := range revision.Since("0.3.0") {
-		t.Run(release.Version, func(t *testing.T) { upgradeWithPowerCuts(t, release.Commit) })
-	}
+func previousRelease(t *testing.T) string {
+	return fixture.Must(revision.Build(fixture.Root(t), revision.Newest().Commit, "./node/cmd/concordat"))(t)
 }
 
-// foundWithRelease returns a service of a release, whose followers run this program.
-func foundWithRelease(t *testing.T, release string) (c *consortium, released string) {
-	released = fixture.Must(revision.Build(fixture.Root(t), release, "./node/cmd/concordat"))(t)
+// foundWithRelease returns a service of the previous release, whose followers run this program.
+func foundWithRelease(t *testing.T) (c *consortium, released string) {
+	released = previousRelease(t)
 	list := newOrgs(t)
 	for _, o := range list {
 		o.Program, o.NodeProgram = released, released
@@ -44,23 +38,19 @@ func foundWithRelease(t *testing.T, release string) (c *consortium, released str
 	return c, released
 }
 
-func upgradeWithPowerCuts(t *testing.T, release string) {
+// The service is upgraded as docs/UPGRADE.md says. It loses power with one, two and three new
+// nodes. Alice never votes, since the others are a majority.
+func TestPowerCutsDuringAnUpgrade(t *testing.T) {
 	t.Parallel()
-	c, _ := foundWithRelease(t, release)
+	c, _ := foundWithRelease(t)
 	list := c.orgs
 	c.waitPrints("concordat upgrade plan", "it can be carried out")
-	if release == revision.Third {
-		c.waitPrints("concordat upgrade plan", "the default of 0.3.0")
-	}
 	c.voteUpgrade("")
 	for i, o := range list {
 		o.NodeProgram = ""
 		// On hardware, other code gets another key.
 		fixture.Check(t, os.Remove(o.Path("node/virtual_sealing.key")))
 		c.restart(o)
-		if i == 0 && release == revision.Third { // it admits no code that no living node runs
-			c.voteUpgrade("")
-		}
 		o.Node.WaitOutput("this node is part of the service")
 		c.checkWell()
 		t.Logf("power cut with %d new nodes", i+1)
@@ -79,26 +69,17 @@ func upgradeWithPowerCuts(t *testing.T, release string) {
 	fixture.Equal(t, strings.Count(history, `"kind":"approved_opening"`), len(list))
 }
 
-// After the last restart, one node and then all go back to 0.4.0. A feature that this release
-// lacks waits for the nodes, ends the trial, and then keeps the old program from its seat.
+// After the last restart, one node goes back to the previous release, and then all do at once.
 func TestTheWayBackFromAnUpgrade(t *testing.T) {
 	t.Parallel()
-	c, released := foundWithRelease(t, revision.Fourth)
-	bob, carol := c.orgs[1], c.orgs[2]
-	deploy := "concordat gov new set_js_app --vote --output id --app " + service.WriteApp(t,
-		strings.Replace(endpoints, `"mode": "readonly"`, `"mode": "readonly", "signed_target": true`, 1), module)
+	c, released := foundWithRelease(t)
+	carol := c.orgs[2]
 	c.voteUpgrade("")
 	c.restartWith("", c.orgs...)
 	c.waitPrints("concordat status", "on trial until", "all is well")
 
 	c.restartWith(released, carol)
 	c.waitPrints("concordat status", "one at a time: carol's node")
-	c.poll("the deployment waits", func() error {
-		if r := bob.Run(strings.Replace(deploy, "--vote --output id", "--dry-run", 1)); !strings.Contains(r.Out+r.Errs, "lacks signed_target") {
-			return fmt.Errorf("it prints:\n%s%s", r.Out, r.Errs)
-		}
-		return nil
-	})
 	c.restartWith("", carol)
 	c.waitPrints("concordat upgrade plan", "on trial until", "The upgrade is complete.")
 
@@ -114,18 +95,11 @@ func TestTheWayBackFromAnUpgrade(t *testing.T) {
 	c.waitPrints("concordat upgrade plan", "gone back for good")
 	c.restartWith("", c.orgs...)
 	c.waitPrints("concordat status", "on trial until")
-	id := strings.TrimSpace(bob.Run(deploy).Exits(0).Out)
-	carol.Run("concordat gov diff " + id).Prints("EndsTrial")
-	carol.Run("concordat gov vote --yes " + id).Exits(0).Prints("Accepted")
-	c.waitPrints("concordat upgrade plan", "No other code may join.")
-	fixture.Contains(t, bob.Run("concordat gov upgrade --vote "+released).Exits(4).Errs, "0.4.0, and lacks signed_target")
+	c.endTrial()
 
-	c.voteUpgrade(fmt.Sprintf("--host-data %x", sha256.Sum256(fixture.File(t, released))))
-	carol.NodeProgram = released
-	c.restart(carol)
-	c.waitPrints("concordat status", "gets no seat, because its program", "lacks signed_target")
-	c.restartWith("", carol)
-	fixture.Contains(t, c.audit(), "the upgrade is complete")
+	c.voteUpgrade(released) // after the trial, going back is an upgrade
+	c.restartWith(released, carol)
+	fixture.Contains(t, c.audit(), "set_code_upgrade")
 }
 
 // restartWith restarts nodes with a program, one after the other. "" is this one.

@@ -20,7 +20,7 @@ func (c *consortium) found() {
 		o.UsesUp = o.NodeProgram == ""
 	}
 	page := manual.Read(c, "DEPLOY.md").Section(c, "## Found a service")
-	if c.alice.Program != "" { // an earlier release cannot close a service, and has only RSA
+	if c.alice.Program != "" { // this service stays open, and becomes post-quantum later
 		page = page.Replace(" --closed ", " ", " --post-quantum\n", "\n")
 	}
 	c.commands = orgs.RunPage(c, c.members, page)
@@ -36,11 +36,7 @@ func (c *consortium) foundForProduction() {
 
 // deployApp also hands the user his files, and starts the load.
 func (c *consortium) deployApp() {
-	var earlierNames []string
-	if c.alice.Program != "" {
-		earlierNames = []string{"--save-receipt", "--receipt", " --library", ""}
-	}
-	c.runSection("DEPLOY.md", "## Deploy your app", earlierNames...)
+	c.runSection("DEPLOY.md", "## Deploy your app")
 	for _, name := range []string{"dave_cert.pem", "dave_privk.pem", "receipt.json"} {
 		c.copyFile(c.alice.Path(name), c.user.Path(name))
 	}

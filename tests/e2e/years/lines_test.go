@@ -120,7 +120,7 @@ func (c *consortium) count(line string) {
 	}
 }
 
-// boot starts node and follower apart for a release that has no `up`.
+// boot starts node and follower apart in a folder that was set up by hand.
 func (c *consortium) boot(o *orgs.Org) {
 	if c.sites != nil {
 		c.startUnits(o)

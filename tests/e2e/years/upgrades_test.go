@@ -8,6 +8,7 @@ import (
 
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
+	"concordat/tests/revision"
 	"concordat/tests/service"
 )
 
@@ -15,6 +16,17 @@ const (
 	seated   = "this node is part of the service"
 	upgraded = "The upgrade is complete."
 )
+
+func (c *consortium) previousRelease() string {
+	return fixture.Must(revision.Build(fixture.Root(c), revision.Newest().Commit, "./node/cmd/concordat"))(c)
+}
+
+func (c *consortium) foundWithPrevious() {
+	for _, o := range c.members {
+		o.Program = c.previousRelease()
+	}
+	c.found()
+}
 
 func (c *consortium) upgradeLines() (propose, plan string) {
 	steps := c.steps("UPGRADE.md", "## Upgrade without downtime")
@@ -44,9 +56,6 @@ func (c *consortium) upgradeAgain() {
 	c.restartAll(c.nextProgram)
 	c.endTrial()
 	c.checkConstitution()
-	if *founder == "0.4.0" {
-		c.adoptFeatures()
-	}
 }
 
 func (c *consortium) endTrial() {
@@ -58,21 +67,6 @@ func (c *consortium) endTrial() {
 
 func (c *consortium) endTrialLine() string {
 	return lastLine(c.steps("UPGRADE.md", "### End the trial")[0])
-}
-
-// adoptFeatures deploys today's template, which names authors by account and takes idempotency
-// keys, and gives the followers keys of their own. That is no part of an upgrade, and does not
-// count.
-func (c *consortium) adoptFeatures() {
-	counted := c.commands
-	c.run(c.bob, "concordat app new notes")
-	c.run(c.bob, "concordat app deploy notes --vote")
-	c.accept(c.carol)
-	steps := c.steps("GOVERN.md", "### In a running service")
-	c.runStep(steps[0])
-	c.runStep(steps[1])
-	c.runStep(c.inAllFolders(steps[2]))
-	c.commands = counted
 }
 
 // restartAll lets one organisation after the other restart with a program.

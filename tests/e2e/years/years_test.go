@@ -10,13 +10,12 @@ import (
 	"time"
 
 	"concordat/tests/fixture/watchdog"
-	"concordat/tests/revision"
 	"concordat/tests/service"
 	"concordat/tests/wan/wantest"
 )
 
 var founder = flag.String("founder", "today",
-	"the version that founds: today, or a release since 0.2.0")
+	"what founds: today, previous (the last release), or by-hand (that release, without init)")
 
 var five = flag.Bool("five", false, "a fifth organisation joins after the fourth, and leaves again")
 
@@ -54,45 +53,28 @@ var (
 	postQuantum = event{"the ledger becomes post-quantum", (*consortium).becomePostQuantum, 3*seats + 1}
 )
 
-// Older services upgrade first, since their constitutions lack the actions of other events.
+// A service of the previous release upgrades first.
 var lives = map[string][]event{
 	"today": {
 		{"three found it, and move to servers", (*consortium).foundForProduction, noBudget},
 		admission, lostKeys, move, expulsion, rotation, wayBack, upgrade, lostDisks,
 	},
-	"0.4.0": {
-		{"three found it", (*consortium).foundWithFourth, noBudget},
-		wayBack, upgrade,
+	"previous": {
+		{"three found it", (*consortium).foundWithPrevious, noBudget},
+		wayBack, upgrade, postQuantum,
 		admission, lostKeys, move, expulsion, rotation, lostDisks,
 	},
-	"0.3.0": {
-		{"three found it", (*consortium).foundWithThird, noBudget},
-		// There are two proposals, followers restart before nodes, and a vote ends the trial.
-		{"an upgrade", (*consortium).upgradeThird, 3 + 2*seats},
+	"by-hand": {
+		// Until its upgrade, such a service cannot come back from a power cut by itself.
+		{"three found and upgrade it", (*consortium).foundByHandAndUpgrade, noBudget},
 		admission, lostKeys, move, expulsion, rotation, lostDisks,
 	},
-	"0.2.0": {
-		// That release cannot come back from a power cut by itself.
-		{"three found and upgrade it", (*consortium).foundAndUpgradeSecond, noBudget},
-		admission, lostKeys, move, expulsion, rotation, lostDisks,
-	},
-}
-
-// Releases since 0.5.0 all have the same life.
-func init() {
-	for _, release := range revision.Since("0.5.0") {
-		lives[release.Version] = []event{
-			{"three found it", func(c *consortium) { c.foundWithUp(release.Commit) }, noBudget},
-			wayBack, upgrade, postQuantum,
-			admission, lostKeys, move, expulsion, rotation, lostDisks,
-		}
-	}
 }
 
 func TestYears(t *testing.T) {
 	events, ok := lives[*founder]
 	if !ok {
-		t.Fatalf("-founder %s is no known version", *founder)
+		t.Fatalf("-founder %s is none of today, previous and by-hand", *founder)
 	}
 	if *five {
 		fourth := slices.IndexFunc(events, func(e event) bool { return e.name == admission.name })

@@ -14,32 +14,27 @@ import (
 	"concordat/node/client"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
-	"concordat/tests/revision"
 	"concordat/tests/service"
 )
 
-var older = flag.Bool("older", false, "also upgrade a service of 0.2.0, which takes minutes")
+var byHand = flag.Bool("by-hand", false, "also upgrade a service that was founded by hand")
 
-func TestAServiceOfTheSecondReleaseBecomesUnattended(t *testing.T) {
-	if !*older {
+func TestAServiceThatWasFoundedByHandBecomesUnattended(t *testing.T) {
+	if !*byHand {
 		t.Skip("make powercuts runs it")
 	}
-	c := foundByHand(t, fixture.Must(revision.Build(fixture.Root(t), revision.Second, "./node/cmd/concordat"))(t))
-	t.Log(c.orgs[1].Run("concordat upgrade plan --unattended").Exits(0).
-		Prints("the default of 0.2.0", "there is no trial").Out)
+	c := foundByHand(t, previousRelease(t))
 	c.voteUpgrade("--unattended")
-	for i, o := range []*orgs.Org{c.orgs[2], c.orgs[1], c.orgs[0]} {
+	for _, o := range []*orgs.Org{c.orgs[2], c.orgs[1], c.orgs[0]} {
 		o.Run("concordat upgrade config node/config.json --platform virtual").Exits(0)
 		o.NodeProgram = ""
 		c.restart(o)
-		if i != 1 { // the first has new code, and the last begins to seal under a new primary
-			c.voteUpgrade("--unattended")
-		}
+		c.voteUpgrade("--unattended") // the node begins to seal, so its row differs from its seat's
 		o.Node.WaitOutput("this node is part of the service")
 		c.waitOpen(len(c.orgs))
 	}
 	c.checkUpgraded()
-	c.waitPrints("concordat upgrade plan", "No other code may join.") // with no vote for that
+	c.endTrial()
 	for _, o := range c.orgs {
 		o.Follower = o.Start("concordat follow --allow virtual")
 	}

@@ -10,74 +10,26 @@ import (
 
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
-	"concordat/tests/revision"
 )
 
-// install gives all members a release.
-func (c *consortium) install(release string) {
-	program := fixture.Must(revision.Build(fixture.Root(c), release, "./node/cmd/concordat"))(c)
-	for _, o := range c.members {
-		o.Program, o.NodeProgram = program, program
-	}
-}
-
-func (c *consortium) foundWithFourth() { c.foundWithUp(revision.Fourth) }
-
-// foundWithUp leaves NodeProgram empty, so that the members run `concordat up` of a release.
-func (c *consortium) foundWithUp(release string) {
-	c.install(release)
-	for _, o := range c.members {
-		o.NodeProgram = ""
-	}
-	c.found()
-}
-
-func (c *consortium) foundWithThird() {
-	c.install(revision.Third)
-	c.found()
-}
-
-func (c *consortium) upgradeThird() {
-	for _, o := range c.members {
-		c.stop(o.Follower)
-		o.Program = ""
-		c.count(c.quote("FOLLOWERS.md", "concordat follow"))
-		o.StartFollower()
-	}
-	c.upgradeNodes(false)
-	c.adoptFeatures()
-}
-
-// upgradeNodes restarts the founder's node last, which is likely to be the primary. The first
-// node needs a vote. On the way to unattended recovery any may, depending on who is the primary.
-func (c *consortium) upgradeNodes(isUnattended bool) {
-	propose, plan := c.upgradeLines()
-	if isUnattended {
-		flag := " " + c.quote("UPGRADE.md", "--unattended")
-		propose, plan = propose+flag, plan+flag
-		c.run(c.bob, propose) // the default constitution of 0.2.0 cannot list virtual code
+// upgradeToUnattended restarts the founder's node last, which is likely to be the primary. Each
+// node needs a vote, since it begins to seal.
+func (c *consortium) upgradeToUnattended() {
+	propose, _ := c.upgradeLines()
+	propose += " " + c.quote("UPGRADE.md", "--unattended")
+	for range 2 { // the default constitution cannot list virtual code before the first vote
+		c.run(c.bob, propose)
 		c.accept(c.carol)
 	}
-	c.run(c.bob, propose)
-	c.accept(c.carol)
 	for _, o := range []*orgs.Org{c.carol, c.bob, c.alice} {
 		c.stop(o.Follower, o.Node)
 		o.NodeProgram, c.unseated = "", o
 		c.run(o, upLine)
-		if isUnattended || o == c.carol {
-			c.voteUntil(propose, func() bool { return strings.Contains(o.Node.Output(), seated) })
-		}
-		o.Node.WaitOutput(seated)
+		c.voteUntil(propose, func() bool { return strings.Contains(o.Node.Output(), seated) })
 		c.unseated = nil
 		c.awaitAllAlive()
 	}
-	if isUnattended {
-		c.voteUntil(propose, func() bool { return strings.Contains(c.bob.Run(plan).Out, upgraded) })
-		// 0.2.0 lacks unattended recovery, so its code is dropped without a trial or a vote.
-		c.await(c.bob, strings.TrimSuffix(c.endTrialLine(), " --vote"), upgraded)
-	} else {
-		c.endTrial()
-	}
+	c.endTrial()
 	c.checkConstitution()
 }
 
@@ -97,10 +49,12 @@ func (c *consortium) voteUntil(propose string, isDone func() bool) {
 	})
 }
 
-func (c *consortium) foundAndUpgradeSecond() {
-	c.install(revision.Second)
+func (c *consortium) foundByHandAndUpgrade() {
+	previous := c.previousRelease()
+	for _, o := range c.members {
+		o.Program, o.NodeProgram = previous, previous
+	}
 	c.foundByHand()
-	c.install(revision.Third) // its tools have profiles, and a template that these nodes can run
 	for _, o := range c.members {
 		c.run(o, fmt.Sprintf("concordat login own --url https://%s,https://%s,https://%s %s",
 			c.alice.Address, c.bob.Address, c.carol.Address, keyFlags(o)))
@@ -112,7 +66,7 @@ func (c *consortium) foundAndUpgradeSecond() {
 		o.Program = ""
 		c.run(o, strings.Replace(convert, "FILE", "node/config.json --platform virtual", 1))
 	}
-	c.upgradeNodes(true)
+	c.upgradeToUnattended()
 
 	for _, o := range c.members {
 		c.copyFile(o.Path(o.Name+"_privk.pem"), o.Path("member_privk.pem"))
@@ -122,17 +76,24 @@ func (c *consortium) foundAndUpgradeSecond() {
 	c.trusted = fixture.File(c, c.alice.Path("ca_cert.pem"))
 	c.copyFile(c.alice.Path("ca_cert.pem"), c.user.Path("ca_cert.pem"))
 	c.restartAll("")
-	c.adoptFeatures()
+	c.giveFollowersKeys()
 	// A receipt from before the authority verifies only with the first service's certificate.
 	c.await(c.alice, `concordat call /app/notes/2 --as dave --method PUT --data '{"text": "more"}' `+
 		"--receipt ../user/receipt.json")
+}
+
+func (c *consortium) giveFollowersKeys() {
+	steps := c.steps("GOVERN.md", "### In a running service")
+	c.runStep(steps[0])
+	c.runStep(steps[1])
+	c.runStep(c.inAllFolders(steps[2]))
 }
 
 func keyFlags(o *orgs.Org) string {
 	return fmt.Sprintf("--member-cert %s_cert.pem --member-key %[1]s_privk.pem", o.Name)
 }
 
-// handWritten is a configuration of 0.2.0, which had no `init`.
+// handWritten is a configuration that `init` did not write.
 const handWritten = `{
   "network": {
     "node_to_node_interface": {"bind_address": %q},
