@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"concordat/tests/fixture"
-	"concordat/tests/revision"
 )
 
 // export makes an organisation's values as the manual does, and returns the arguments of Helm.
@@ -14,24 +13,6 @@ func (r *release) export() string {
 		concordat init service alice.card --address alice.example.com:8000
 		concordat kubernetes export --namespace ledger`)
 	return " ledger node/deploy/chart --namespace ledger -f kubernetes/values.yaml "
-}
-
-// testExportedValues offers this chart to the API server with the values and the Secret that each
-// release exports, and with the defaults of its chart, as --reuse-values passes them on.
-func testExportedValues(r *release) {
-	root := absolute(r.t, "../..")
-	for _, earlier := range revision.Since("0.6.0") {
-		program := fixture.Must(revision.Build(root, earlier.Commit, "./node/cmd/concordat"))(r.t)
-		r.do(fmt.Sprintf(`mkdir %[4]s && cd %[4]s
-			%[1]q init member alice
-			%[1]q init service alice.card --address alice.example.com:8000
-			%[1]q kubernetes export --namespace ledger
-			git -C %[2]q show %[3]s:node/deploy/"chart"/values.yaml > defaults.yaml
-			kubectl create --dry-run=server -f kubernetes/secret.yaml
-			helm template ledger node/deploy/chart --namespace ledger -f defaults.yaml \
-				-f kubernetes/values.yaml | kubectl create --dry-run=server --warnings-as-errors -f -`,
-			program, root, earlier.Commit, earlier.Version))
-	}
 }
 
 const usualValues = `
@@ -44,6 +25,7 @@ runtimeClassName: sandbox
 podSecurityContext: {runAsUser: null, fsGroup: 1000}
 securityContext: {runAsGroup: 1000}
 external: {annotations: {example.com/internal: "true"}, loadBalancerSourceRanges: [10.0.0.0/8]}
+image: {tag: 20261226}
 config: {node_data_json_file: $(HOME)}
 `
 
@@ -65,7 +47,8 @@ func testUsualValues(r *release) {
 		pods + ` | map(.spec.securityContext | [.runAsUser, .fsGroup, .runAsNonRoot]) | unique`:              `[[null,1000,true]]`,
 		pods + ` | map(.spec | .containers[], .initContainers[]? | .securityContext |
 			[.runAsGroup, .readOnlyRootFilesystem]) | unique`: `[[1000,true]]`,
-		pods + ` | map(.spec.runtimeClassName // empty)`: `["sandbox"]`,
+		pods + ` | map(.spec.containers[].image) | unique`: `["concordat:20261226"]`,
+		pods + ` | map(.spec.runtimeClassName // empty)`:   `["sandbox"]`,
 		`.[] | select(.metadata.name == "ledger-0") |
 			[.metadata.annotations[], .spec.loadBalancerSourceRanges[]]`: `["true","10.0.0.0/8"]`,
 		`[.. | strings | select(startswith("--overrides"))]`: `["--overrides={\"node_data_json_file\":\"$$(HOME)\"}"]`,
@@ -94,14 +77,17 @@ func testUsualValues(r *release) {
 func testRefusals(r *release) {
 	args := r.export()
 	for values, reason := range map[string]string{
-		"organisation.namespace=other": "in the namespace other",
-		"organisation.release=other":   "for the release other",
-		"organisation.peerPort=8000":   "different ports",
-		"organisation.host=null":       "host",
-		"replicas=3":                   "has one node",
-		"founding.constitution=text":   "founds no service by values",
-		"backup.place=/backup":         "backup/place",
-		"backup.place=s3://a":          "needs backup.endpoint",
+		"organisation.namespace=other":                               "in the namespace other",
+		"organisation.release=other":                                 "for the release other",
+		"organisation.peerPort=8000":                                 "different ports",
+		"organisation.host=null":                                     "host",
+		"replicas=3":                                                 "'replicas' not allowed",
+		"founding.constitution=text":                                 "'founding' not allowed",
+		"storage.storageClass=fast":                                  "'storageClass' not allowed",
+		"deviceGroups[0]=sgx_prv":                                    "deviceGroups/0",
+		"quoteProvider.pccs_url=https://pccs.example":                "pccs_url",
+		"backup.place=/backup":                                       "backup/place",
+		"backup.place=s3://a":                                        "needs backup.endpoint",
 		"backup.place=s3://a,backup.endpoint=https://s3.example.com": "needs backup.secret",
 		"backup.place=az://ledger":                                   "needs backup.secret",
 		"terminationGracePeriodSeconds=10":                           "terminationGracePeriodSeconds",
@@ -123,12 +109,13 @@ func testRefusals(r *release) {
 // testEnclavePod checks what an organisation's node gets on SGX.
 func testEnclavePod(r *release) {
 	const address = "https://pccs.example/sgx/certification/v4/"
-	r.do("helm install" + r.export() + "-f node/deploy/chart/values-sgx.yaml --set 'deviceGroups={108}'" +
+	const warning = "may make no quote"
+	args := r.export() + "-f node/deploy/chart/values-sgx.yaml "
+	fixture.Contains(r.t, r.do("helm install --dry-run=client"+args), warning)
+	notes := r.do("helm install" + args + "--set 'deviceGroups={108}'" +
 		" --set terminationGracePeriodSeconds=90,quoteProvider.pccs_url=" + address)
-	r.await("a pod that the namespace's standard admits", func() bool {
-		_, err := r.try("kubectl -n ledger get pod ledger-0")
-		return err == nil
-	})
+	fixture.Equal(r.t, strings.Contains(notes, warning), false, notes)
+	r.awaitPod()
 	for path, want := range map[string]string{
 		"{..supplementalGroups}":                           "[108]",
 		"{.metadata.annotations.concordat/quote-provider}": fmt.Sprintf(`{"pccs_url":%q}`, address),
@@ -138,4 +125,13 @@ func testEnclavePod(r *release) {
 	} {
 		fixture.Equal(r.t, r.get("pod/ledger-0", path), want, path)
 	}
+}
+
+// testSNPPod checks that a node on SEV-SNP runs the program without the tools, with its device.
+func testSNPPod(r *release) {
+	r.do("helm install" + r.export() + "-f node/deploy/chart/values-snp.yaml")
+	r.awaitPod()
+	fixture.Equal(r.t, r.get("pod/ledger-0", "{.spec.containers[0].command}{..preStop}"),
+		`["/usr/bin/concordat-node"]`)
+	fixture.Contains(r.t, r.get("pod/ledger-0", "{.spec.containers[0].resources.limits}"), "sev-guest")
 }

@@ -24,18 +24,15 @@ import (
 )
 
 // cluster is a folder and an environment for programs. That of startCluster has Kubernetes' real
-// API server, controllers and scheduler, on loopback, with no machine behind them.
+// API server and its controller of StatefulSets, on loopback, with no machine behind them.
 type cluster struct {
-	dir        string
-	env        []string
-	url, token string // of the API server
-	client     *http.Client
+	dir string
+	env []string
 }
 
 func startCluster(t *testing.T) *cluster {
 	t.Helper()
-	requirePrograms(t, "helm", "kubectl", "kube-apiserver", "kube-controller-manager",
-		"kube-scheduler", "etcd")
+	requirePrograms(t, "helm", "kubectl", "kube-apiserver", "kube-controller-manager", "etcd")
 	c := &cluster{dir: t.TempDir()}
 	// No other variable is passed on: some would lead Helm to another cluster.
 	c.env = []string{
@@ -69,20 +66,10 @@ func startCluster(t *testing.T) *cluster {
 		"--service-account-signing-key-file=accounts.pem",
 		"--enable-priority-and-fairness=false", "--watch-cache=false",
 		"--authorization-mode=RBAC", "--token-auth-file=tokens.csv",
-		"--disable-admission-plugins=ServiceAccount,TaintNodesByCondition")
-	c.url, c.token = "https://"+port, token
-	c.client = &http.Client{Transport: &http.Transport{
-		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, // a certificate that it just made
-	}}
-	awaitReady(t, server, c.url+"/readyz", token)
-	common := []string{
-		"--kubeconfig=kubeconfig", "--secure-port=0", "--leader-elect=false",
-		"--kube-api-qps=500", "--kube-api-burst=500",
-	}
-	c.startDaemon(t, "kube-scheduler", common...)
-	c.startDaemon(t, "kube-controller-manager",
-		append(common, "--controllers=statefulset,disruption,persistentvolume-binder",
-			"--flex-volume-plugin-dir=plugins")...)
+		"--disable-admission-plugins=ServiceAccount")
+	awaitReady(t, server, "https://"+port+"/readyz", token)
+	c.startDaemon(t, "kube-controller-manager", "--kubeconfig=kubeconfig", "--secure-port=0",
+		"--leader-elect=false", "--controllers=statefulset", "--flex-volume-plugin-dir=plugins")
 	return c
 }
 

@@ -5,7 +5,6 @@ package kubernetes
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"concordat/tests/fixture"
@@ -22,14 +21,7 @@ type caller struct {
 // deployApp votes in the manual's app, with Dave as its user.
 func (g *group) deployApp() *caller {
 	g.t.Helper()
-	steps := blocks(g.t, "DEPLOY.md", "## Deploy your app")
-	if g.build == released { // it has only the flag's earlier name, and no app library
-		earlier := strings.NewReplacer("--save-receipt", "--receipt", " --library", "")
-		for i := range steps {
-			steps[i].Script = earlier.Replace(steps[i].Script)
-		}
-	}
-	g.runBlocks(steps...)
+	g.runBlocks(blocks(g.t, "DEPLOY.md", "## Deploy your app")...)
 	return &caller{site: g.sites[0]}
 }
 
@@ -37,7 +29,7 @@ func (g *group) deployApp() *caller {
 func (c *caller) call() {
 	c.calls++
 	out, err := c.try(fmt.Sprintf(`concordat call /app/notes/n%[1]d --as dave --method PUT \
-		--data '{"text": "note %[1]d."}' --receipt receipt-%[1]d.json`, c.calls))
+		--data '{"text": "note %[1]d."}' --save-receipt receipt-%[1]d.json`, c.calls))
 	if err != nil {
 		c.t.Errorf("call %d at %s: %v: %s", c.calls, time.Now().Format(time.TimeOnly), err, out)
 		return

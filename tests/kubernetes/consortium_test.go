@@ -21,8 +21,8 @@ type consortium struct {
 	dave              *caller
 }
 
-func newConsortium(t *testing.T, prefix string) *consortium {
-	g := newGroup(t, prefix, "alice", "bob", "carol")
+func newConsortium(t *testing.T) *consortium {
+	g := newGroup(t, "", "alice", "bob", "carol")
 	c := &consortium{group: g, alice: g.sites[0], bob: g.sites[1], carol: g.sites[2]}
 	c.runSection("## Prepare the cluster")
 	for _, s := range g.sites { // the drain of a site takes the pods with this label
@@ -32,7 +32,7 @@ func newConsortium(t *testing.T, prefix string) *consortium {
 }
 
 func TestThreeOrganisations(t *testing.T) {
-	c := newConsortium(t, "")
+	c := newConsortium(t)
 	c.carol.usesTemplate = true
 	steps := blocks(t, "KUBERNETES.md", "## Install the chart")
 	c.runBlocks(steps[:len(steps)-1]...) // the last step needs the founder's terminal to have ended

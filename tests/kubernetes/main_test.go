@@ -12,8 +12,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
-
-	"concordat/tests/revision"
 )
 
 var (
@@ -28,9 +26,8 @@ const (
 
 // The builds of concordat. Each has a folder with the program, and one with its image.
 const (
-	current  = "current"
-	next     = "next" // the current program with another digest
-	released = "released"
+	current = "current"
+	next    = "next" // the current program with another digest
 )
 
 func TestMain(m *testing.M) {
@@ -64,7 +61,7 @@ func enterCluster() error {
 }
 
 func runTests(m *testing.M) error {
-	for _, build := range []string{current, next, released} {
+	for _, build := range []string{current, next} {
 		err := command(buildFolder(build), "bash", "-eo", "pipefail", "-c",
 			"tar -C image -c . | ctr -n k8s.io images import --base-name "+repository+" -")
 		if err != nil {
@@ -95,20 +92,14 @@ func buildFolder(build string) string { return filepath.Join(*tools, "..", build
 
 // buildImages makes the image of each build, with the tag that the manual gives it.
 func buildImages() error {
-	earlier, err := revision.Build(root, revision.Fifth, "./node/cmd/concordat")
-	if err != nil {
-		return err
-	}
-	old, errOld := os.ReadFile(earlier)
-	program, errNew := os.ReadFile(root + "/bin/concordat")
+	program, errProgram := os.ReadFile(root + "/bin/concordat")
 	chart, errChart := os.ReadFile(root + "/node/deploy/chart/Chart.yaml")
-	if err := errors.Join(errOld, errNew, errChart); err != nil {
+	if err := errors.Join(errProgram, errChart); err != nil {
 		return err
 	}
 	version := regexp.MustCompile(`appVersion: "(.*)"`).FindSubmatch(chart)[1]
 	return errors.Join(buildImage(current, string(version), program),
-		buildImage(next, "NEW", append(program, "another build"...)),
-		buildImage(released, "0.5.0-dev", old))
+		buildImage(next, "NEW", append(program, "another build"...)))
 }
 
 // buildImage uses the tool of `make image`, unless an earlier run has left the same image.

@@ -46,7 +46,6 @@ type group struct {
 	prefix   string // of the namespaces
 	sites    []*site
 	build    string // of the concordat on the workstations
-	chart    string
 	proposal string // the id of the latest one
 }
 
@@ -56,7 +55,6 @@ func newGroup(t *testing.T, prefix string, names ...string) *group {
 	}
 	g := &group{
 		t: t, ctx: t.Context(), dir: t.TempDir(), prefix: prefix, build: current,
-		chart: filepath.Join(fixture.Root(t), "node/deploy/chart"),
 	}
 	fixture.Write(t, g.dir+"/test.yaml", fmt.Sprintf(testValues, fixture.File(t, storeCertificate())))
 	for _, name := range names {
@@ -117,7 +115,8 @@ func (s *site) adapt(lines string) string {
 func (s *site) command(ctx context.Context, lines string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "bash", "-euo", "pipefail", "-c", s.adapt(lines))
 	cmd.Dir = s.dir
-	cmd.Env = append(os.Environ(), "HOME="+s.dir+".home", "CHART="+s.chart,
+	cmd.Env = append(os.Environ(), "HOME="+s.dir+".home",
+		"CHART="+filepath.Join(fixture.Root(s.t), "node/deploy/chart"),
 		"AWS_CA_BUNDLE="+storeCertificate(), "PATH="+buildFolder(s.build)+"/bin:"+os.Getenv("PATH"))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }

@@ -87,7 +87,7 @@ func TestNodesObeyTheInstructionToRecoverOnce(t *testing.T) {
 	fixture.Equal(t, instructionOf(t, alice), "none\n")
 }
 
-// The chart of 0.5.0 founds a service without seats, for three nodes of one operator.
+// The charts up to 0.7.0 could found a service without seats, for three nodes of one operator.
 func TestARestartBeforeTheOpeningLeavesNoDeadVoter(t *testing.T) {
 	t.Parallel()
 	list := orgs.New(t, "alice", "second", "third")

@@ -1,6 +1,6 @@
 {{- /*
-With --reuse-values Helm takes the defaults of the chart that was installed. So the templates that
-earlier releases use must do without each value that was added later.
+With --reuse-values Helm takes the defaults of the chart that was installed. So the templates must
+do without each value that the previous release's chart lacks.
 */}}
 
 {{- define "name" -}}
@@ -78,15 +78,4 @@ image: {{ include "image" . | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 workingDir: /data
 securityContext: {{- include "overridden" (list $security .Values.securityContext) | nindent 2 }}
-{{- end }}
-
-{{- /* The part of an external Service that the cluster's load balancer reads. */}}
-{{- define "balancerSettings" -}}
-type: {{ .Values.external.type }}
-{{- with .Values.external.loadBalancerClass }}
-loadBalancerClass: {{ . | quote }}
-{{- end }}
-{{- with .Values.external.loadBalancerSourceRanges }}
-loadBalancerSourceRanges: {{ toJson . }}
-{{- end }}
 {{- end }}

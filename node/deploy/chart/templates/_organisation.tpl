@@ -1,16 +1,16 @@
 {{- /* The parts that the pods of an organisation's release share. */}}
 
-{{- /* Refuses values that were written for another release, or that no pod would obey. */}}
+{{- /*
+Refuses values that were written for another release, or that no pod would obey. Each template begins
+with it. To render nothing without an organisation would make helm upgrade delete the nodes.
+*/}}
 {{- define "checkOrganisation" }}
 {{- $own := .Values.organisation }}
+{{- if not $own }}
+{{- fail "the value organisation is missing, so nothing was changed: pass the file kubernetes/values.yaml that `concordat kubernetes export` writes. If this release already runs without that value, first convert it with chart 0.7.0, as \"From the chart of 0.5.0\" in the manual of 0.7.0 says" }}
+{{- end }}
 {{- if or (ne $own.release .Release.Name) (ne $own.namespace .Release.Namespace) }}
 {{- fail (printf "these values are for the release %s in the namespace %s, whose names the node's certificate has: install that one, or run `concordat kubernetes export --release %s --namespace %s`" $own.release $own.namespace .Release.Name .Release.Namespace) }}
-{{- end }}
-{{- if not (hasKey .Values "follower") }}
-{{- fail "--reuse-values leaves out the values that this chart has added: use --reset-then-reuse-values" }}
-{{- end }}
-{{- if or (ne (int (dig "replicas" 1 .Values.AsMap)) 1) .Values.founding .Values.service }}
-{{- fail "an organisation's release has one node, and founds no service by values: leave out replicas, founding and service, and see \"From the chart of 0.5.0\" in docs/upgrade/0.6.0.md" }}
 {{- end }}
 {{- if eq (int $own.port) (int $own.peerPort) }}
 {{- fail "one Service has both published addresses, so they need different ports: give `init service` or `join` another --peer-address" }}

@@ -1,4 +1,5 @@
-{{- if and .Values.organisation (dig "backup" "enabled" false .Values.AsMap) }}
+{{- include "checkOrganisation" . }}
+{{- if .Values.backup.enabled }}
 {{- $backup := .Values.backup }}
 apiVersion: batch/v1
 kind: CronJob

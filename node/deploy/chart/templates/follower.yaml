@@ -1,4 +1,5 @@
-{{- if and .Values.organisation (dig "follower" "enabled" false .Values.AsMap) }}
+{{- include "checkOrganisation" . }}
+{{- if .Values.follower.enabled }}
 {{- $follower := .Values.follower }}
 {{- $kind := list . "concordat-follower" }}
 # A StatefulSet, since a member must never have two followers.
@@ -35,8 +36,7 @@ spec:
         - name: follower
           {{- include "tool" (list . $follower.resources) | nindent 10 }}
           args: {{ prepend $follower.flags "follow" | toJson }}
-          {{- if dig "monitor" "enabled" false .Values.AsMap }}
-          # The image of an earlier release ignores a variable, and would refuse the flag.
+          {{- if .Values.monitor.enabled }}
           env: [{name: CONCORDAT_METRICS, value: ":8501"}]
           ports: [{name: metrics, containerPort: 8501}]
           {{- end }}

@@ -1,11 +1,8 @@
-{{- if dig "monitor" "enabled" false .Values.AsMap }}
+{{- include "checkOrganisation" . }}
+{{- if .Values.monitor.enabled }}
 {{- $monitor := .Values.monitor }}
-{{- $tls := dict "serverName" (include "host" .) }}
-{{- with .Values.organisation }}
-{{- $tls = dict "serverName" .host "ca" (dict "secret" (dict "name" .secret "key" "ca_cert.pem")) }}
-{{- else }}
-{{- $_ := required "a release without organisation needs monitor.tlsConfig.ca" (dig "tlsConfig" "ca" nil $monitor) }}
-{{- end }}
+{{- $own := .Values.organisation }}
+{{- $tls := dict "serverName" $own.host "ca" (dict "secret" (dict "name" $own.secret "key" "ca_cert.pem")) }}
 {{- $metadata := include "metadata" . | fromYaml }}
 {{- $_ := mergeOverwrite $metadata.labels ($monitor.labels | default dict) }}
 apiVersion: monitoring.coreos.com/v1
@@ -22,7 +19,7 @@ spec:
       path: /node/metrics
       interval: {{ $monitor.interval | default "30s" | quote }}
       tlsConfig: {{- include "overridden" (list $tls $monitor.tlsConfig) | nindent 8 }}
-{{- if and .Values.organisation (dig "follower" "enabled" false .Values.AsMap) }}
+{{- if .Values.follower.enabled }}
 ---
 # Only a follower can report a fork or a rollback.
 apiVersion: monitoring.coreos.com/v1

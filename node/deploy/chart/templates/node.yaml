@@ -1,9 +1,8 @@
-{{- if .Values.organisation }}
 {{- include "checkOrganisation" . }}
-{{- $backup := .Values.backup | default dict }}
+{{- $backup := .Values.backup }}
 {{- $grace := int .Values.terminationGracePeriodSeconds }}
 # There is no disruption budget: only the node knows whether the others are a quorum, and it waits
-# for that itself. The immutable fields are those of 0.5.0, so that its releases can come across.
+# for that itself.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -121,5 +120,4 @@ spec:
   ingress:
     - ports: [{port: {{ .Values.ports.rpc }}}]
     - ports: [{port: {{ .Values.ports.node }}}]
-{{- end }}
 {{- end }}

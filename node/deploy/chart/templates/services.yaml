@@ -1,3 +1,4 @@
+{{- include "checkOrganisation" . }}
 # For clients, and for nodes that join: the pods that can serve.
 apiVersion: v1
 kind: Service
@@ -22,24 +23,29 @@ spec:
   ports:
     - {name: rpc, port: {{ .Values.ports.rpc }}, targetPort: rpc}
     - {name: node, port: {{ .Values.ports.node }}, targetPort: node}
-{{- with .Values.organisation }}
 ---
 # The node's published address. Other nodes and the founder must reach it also while it is not ready.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ include "name" $ }}-0
-  {{- include "metadata" $ | nindent 2 }}
-  {{- with $.Values.external.annotations }}
+  name: {{ include "name" . }}-0
+  {{- include "metadata" . | nindent 2 }}
+  {{- with .Values.external.annotations }}
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
-  {{- include "balancerSettings" $ | nindent 2 }}
+  type: {{ .Values.external.type }}
+  {{- with .Values.external.loadBalancerClass }}
+  loadBalancerClass: {{ . | quote }}
+  {{- end }}
+  {{- with .Values.external.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
   publishNotReadyAddresses: true
   selector:
-    statefulset.kubernetes.io/pod-name: {{ include "name" $ }}-0
+    statefulset.kubernetes.io/pod-name: {{ include "name" . }}-0
   ports:
-    {{- range $name, $port := dict "rpc" .port "node" .peerPort }}
+    {{- range $name, $port := dict "rpc" .Values.organisation.port "node" .Values.organisation.peerPort }}
     - name: {{ $name }}
       port: {{ $port }}
       targetPort: {{ $name }}
@@ -47,4 +53,3 @@ spec:
       nodePort: {{ $port }}
       {{- end }}
     {{- end }}
-{{- end }}

@@ -10,7 +10,7 @@ labels: {{- include "podLabels" (list $top "concordat-test") | nindent 2 }}
 annotations: {{- merge $hook $top.Values.podAnnotations | toYaml | nindent 2 }}
 {{- end }}
 
-{{- if and .Values.organisation (hasKey .Values "follower") }}
+{{- include "checkOrganisation" . }}
 {{- $follower := .Values.follower }}
 {{- $own := .Values.organisation }}
 {{- $host := ternary (printf "[%s]" $own.host) $own.host (contains ":" $own.host) }}
@@ -56,5 +56,4 @@ apiVersion: v1
 kind: Pod
 metadata: {{- include "testMetadata" (list . "backup" 3) | nindent 2 }}
 spec: {{- include "backupPod" . | nindent 2 }}
-{{- end }}
 {{- end }}
