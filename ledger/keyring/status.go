@@ -71,7 +71,7 @@ type Status struct {
 	// Erasures counts the erased subjects, and Completed those whose keys all have dropped.
 	Erasures  uint64 `json:"erasures"`
 	Completed uint64 `json:"completed"`
-	// MaxErasures is a limit that a service can reach only on nodes of 0.5.0.
+	// MaxErasures is the limit of the format, which no service reaches.
 	MaxErasures uint64 `json:"max_erasures"`
 	// ErasedByRecoveries counts those of Erasures whose keys were missing in a recovery.
 	ErasedByRecoveries uint64 `json:"erased_by_recoveries,omitempty"`
@@ -111,14 +111,10 @@ type NodeStatus struct {
 	// MissingKeys counts the subjects that were never erased, and whose keys the best file of all
 	// nodes lacks. Only a primary that waits for another file or a vote sets it.
 	MissingKeys uint64 `json:"missing_keys,omitempty"`
-	// UnsignedReportAt is when a backup last reported without an organisation's key, in seconds
-	// since 1970.
-	UnsignedReportAt int64 `json:"unsigned_report_at,omitempty"`
-	// BackupFiles repeats the files of the members' backups, for nodes and tools of 0.5.0.
+	// BackupFiles are the files of all members' backups. They are the same for each node.
 	BackupFiles []Name `json:"backup_files,omitempty"`
-	// RetainsSince and BackupRetainsSince are as in MemberStatus.
-	RetainsSince       uint64 `json:"retains_since,omitempty"`
-	BackupRetainsSince uint64 `json:"backup_retains_since,omitempty"`
+	// RetainsSince is as in MemberStatus.
+	RetainsSince uint64 `json:"retains_since,omitempty"`
 }
 
 // MemberStatus is what an organisation has reported.

@@ -13,7 +13,7 @@ import (
 const keyringReportPath = "/gov/recovery/keyring/"
 
 // Keyring asks what the nodes and the organisations have of the keyring. Nothing in the response is
-// verified. A node before 0.5.0 counts as one of a service without the vote set_erasure.
+// verified. A node of CCF counts as one of a service without the vote set_erasure.
 func (c *Client) Keyring(ctx context.Context) (*keyring.Status, error) {
 	return c.fetchKeyringStatus(ctx, "/node/keyring")
 }
@@ -50,8 +50,8 @@ func (c *Client) ReportKeyring(ctx context.Context, memberID string,
 }
 
 // ReportBackupKeyring tells one node which files of the keyring a backup retains. backupID has up
-// to 64 characters, and is the same in each report about that backup. The report counts only
-// if the client has the identity of a member or of its follower.
+// to 64 characters, and is the same in each report about that backup. A node refuses the report
+// unless the client has the identity of a member or of its follower.
 func (c *Client) ReportBackupKeyring(ctx context.Context, backupID string, r keyring.Report) error {
 	path := "/node/keyring_files:report?backup=" + url.QueryEscape(backupID)
 	a, err := c.Do(ctx, http.MethodPost, path,

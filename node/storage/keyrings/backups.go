@@ -16,8 +16,7 @@ import (
 )
 
 const (
-	// backupsTable has the filesByLabel of each member. A primary of 0.5.0 would drop them from
-	// the rows of reportsTable.
+	// backupsTable has the filesByLabel of each member.
 	backupsTable = "ccf.internal.concordat.keyring_backups"
 	maxBackups   = 16
 )
@@ -83,13 +82,4 @@ func backupFiles(members []keyring.MemberStatus) (files []keyring.Name) {
 		}
 	}
 	return files
-}
-
-// ObserveUnsignedBackup notes a report without an organisation's key, which only people act on.
-func (k *Keeper) ObserveUnsignedBackup(payload []byte) error {
-	report, err := keyring.ParseReport(payload)
-	if len(report.Files) > 0 {
-		k.unsignedReportAt.Store(k.cfg.Now().Unix())
-	}
-	return err
 }

@@ -286,10 +286,8 @@ func TestOnlyItsOrganisationWithdrawsABackup(t *testing.T) {
 	w.report("bob3")
 	w.reportBackup("alice")
 	fixture.Equal(t, w.status().Completed, 0)
-	fixture.SlicesEqual(t, w.nodes[1].LocalStatus().BackupFiles, []keyring.Name{older})
+	fixture.SlicesEqual(t, w.status().Nodes[1].BackupFiles, []keyring.Name{older})
 
-	unsigned := keyring.Report{Current: older, Files: []keyring.Name{older}}
-	fixture.Check(t, w.leader().ObserveUnsignedBackup(unsigned.Marshal()))
 	w.reportBackup("bob3")
 	fixture.Equal(t, w.status().Completed, 1)
 }

@@ -78,8 +78,7 @@ type Keeper struct {
 	// diskBusySince is nil unless Run waits for the folder.
 	diskBusySince atomic.Pointer[time.Time]
 
-	unsignedReportAt atomic.Int64
-	polls            pollCache
+	polls pollCache
 
 	// The rest belongs to Run.
 	committed committedState

@@ -32,11 +32,6 @@ func (k *Keeper) publishStatus(diskErr error) {
 		Files: k.listVerifiedFiles(), MissingKeys: k.search.dropped,
 		Damaged: keyring.Listed(k.folder.damaged), Foreign: keyring.Listed(k.folder.foreign),
 	}
-	if k.ring != nil {
-		tx := k.cfg.Ledger().Begin()
-		defer tx.Release()
-		status.BackupFiles = keyring.Listed(backupFiles(readMembers(tx)))
-	}
 	if files := k.served.Load(); files != nil {
 		status.Current = new(files.current.name)
 	}
@@ -68,7 +63,6 @@ func (k *Keeper) LocalStatus() keyring.NodeStatus {
 	if since := k.diskBusySince.Load(); since != nil && k.cfg.Now().Sub(*since) >= diskTimeout {
 		status.Silent, status.DiskError = false, true
 	}
-	status.UnsignedReportAt = k.unsignedReportAt.Load()
 	return status
 }
 
@@ -200,6 +194,5 @@ func addRetention(s *keyring.Status, tx *kv.Tx) {
 	for i, node := range s.Nodes {
 		s.Nodes[i].BackupFiles = keyring.Listed(files)
 		s.Nodes[i].RetainsSince = r.retainsSince(r.oldestOfNode(node))
-		s.Nodes[i].BackupRetainsSince = r.retainsSince(r.oldestOf(files...))
 	}
 }

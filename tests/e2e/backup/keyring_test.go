@@ -170,11 +170,8 @@ func (s keyringService) checkStrangers(current keyring.Name) {
 		stranger.Run("concordat backup retire --label bucket --url" + at + key).
 			Exits(0).PrintsStderr("withdraws no")
 	}
-	fixture.Check(s, s.node.ReportBackupKeyring(s.Context(), "bucket", keyring.Report{Current: current}))
-	stranger.Program = fixture.Must(revision.Build(fixture.Root(s), revision.Fifth, "./node/cmd/concordat"))(s)
-	stranger.Run("concordat backup run copy --url" + at).Exits(0)
-	stranger.Run("concordat backup retire gone --url" + at).Exits(0)
-	alice.Run("concordat status").Prints("reported without a key")
+	fixture.Fails(s, s.node.ReportBackupKeyring(s.Context(), "bucket", keyring.Report{Current: current}),
+		"Only the key of a member or of its follower")
 	backups := 0
 	for _, m := range s.status().Members {
 		backups += len(m.Backups)

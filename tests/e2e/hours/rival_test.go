@@ -272,7 +272,7 @@ func (r rival) forgeReports() string {
 	signed, unsigned := r.connectAs(r.organisation, alice), alice.On(r.t).Client()
 	for _, node := range []*client.Client{signed, unsigned} {
 		r.expectStatus(report(node, labelled), http.StatusUnauthorized)
-		r.expectStatus(report(node, "backup="+backupLabel+"&member="+ownerID), http.StatusNoContent)
+		r.expectStatus(report(node, "backup="+backupLabel+"&member="+ownerID), http.StatusUnauthorized)
 	}
 	r.commitBeside()
 

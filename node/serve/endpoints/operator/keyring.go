@@ -31,8 +31,8 @@ var keyringSchema = object(schemaMembers{
 	"nodes?": list(object(schemaMembers{
 		"node_id": hash, "silent?": flag, "loaded": flag, "current?": text, "disk_error?": flag,
 		"files?": list(text), "damaged?": list(text), "backup_files?": list(text),
-		"retains_since?": count, "backup_retains_since?": count,
-		"foreign?": list(text), "unsigned_report_at?": count, "missing_keys?": count,
+		"retains_since?": count,
+		"foreign?":       list(text), "missing_keys?": count,
 	})),
 	"members?": list(object(schemaMembers{
 		"member_id": hash, "retains_since?": count,
@@ -84,8 +84,8 @@ func (h *handlers) getKeyringFile(c *frontend.Context, digests *digestCache) err
 	return files.serveFile(c, c.Param("file_name"))
 }
 
-// reportKeyringFiles records the files of an organisation's backup. Tools of 0.5.0 send no label,
-// and are not asked for a key.
+// reportKeyringFiles records the files of an organisation's backup. client.ReportBackupKeyring
+// names it by an id in place of a label, and gets no body.
 func (h *handlers) reportKeyringFiles(c *frontend.Context) error {
 	service, _, err := readCell(c, tables.Service)
 	if err != nil {
@@ -98,21 +98,16 @@ func (h *handlers) reportKeyringFiles(c *frontend.Context) error {
 	label, hasLabel := c.Query.Lookup("label")
 	// Any member can name a key for its follower, also one that another organisation holds.
 	meant, _ := c.Query.Lookup("member")
-	var recorded nodeapi.BackupRecorded
-	switch member := readers.MemberOf(c.Tx(), c.PeerCertificate()); {
-	case member != "" && member == cmp.Or(meant, member):
-		recorded.WasKnown, err = keyrings.RecordBackup(c.Tx(), member, cmp.Or(label, id),
-			c.Req.Body)
-	case hasLabel:
+	member := readers.MemberOf(c.Tx(), c.PeerCertificate())
+	if member == "" || member != cmp.Or(meant, member) {
 		return askForKey("Only the key of a member or of its follower can report a backup.")
-	default:
-		err = h.Keyring.ObserveUnsignedBackup(c.Req.Body)
 	}
+	wasKnown, err := keyrings.RecordBackup(c.Tx(), member, cmp.Or(label, id), c.Req.Body)
 	switch {
 	case err != nil:
 		return refuseReport(err)
 	case hasLabel:
-		return c.JSON(recorded)
+		return c.JSON(nodeapi.BackupRecorded{WasKnown: wasKnown})
 	}
 	return c.Raw(http.StatusNoContent, "", nil)
 }

@@ -30,8 +30,8 @@ func (r *reporter) retireJob(ctx context.Context) (wasKnown bool) {
 	return r.reportJob(ctx, url.Values{"retired": {"true"}})
 }
 
-// reportJob tells all nodes at once. It serves only monitoring, so a failure is no error: nodes of
-// earlier releases refuse it, and so do all nodes if the run has no organisation's key.
+// reportJob tells all nodes at once. It serves only monitoring, so a failure is no error: CCF's
+// nodes refuse it, and so do all nodes if the run has no organisation's key.
 func (r *reporter) reportJob(ctx context.Context, query url.Values) (wasKnown bool) {
 	if r.urls == "" {
 		return false

@@ -5,7 +5,6 @@ package backup
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -13,12 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"concordat/ledger/base/escape"
 	"concordat/ledger/keyring"
-	"concordat/node/client/profile"
-	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/recover/backup"
 )
 
@@ -61,32 +56,6 @@ func (p *targetFlags) locate(target string) string {
 	}
 	absolute, _ := filepath.Abs(target)
 	return cmp.Or(absolute, target)
-}
-
-// backupID returns the name under which nodes of 0.5.0 remember a backup. It includes the profile's
-// member, since several organisations may use the same path.
-func (p *targetFlags) backupID(c *cobra.Command, target string) string {
-	var owner []byte
-	if !strings.Contains(target, "://") {
-		owner = identifyOwner(c)
-	}
-	return fmt.Sprintf("%x", sha256.Sum256(append(owner, p.locate(target)...)))
-}
-
-// identifyOwner prefers the name in an organisation's folder to the certificate, since it outlasts
-// new keys. The name of a login may be that of others too, and so may "member", which a rebuilt
-// folder has if the ledger names no organisation.
-func identifyOwner(c *cobra.Command) []byte {
-	active := cmdutil.ActiveProfile(c)
-	if active == nil || active.MemberCert == "" {
-		return nil
-	}
-	own, err := profile.Read(filepath.Join(filepath.Dir(active.MemberCert), profile.FolderFile))
-	if err == nil && own.Name != "" && own.Name != "member" {
-		return []byte(own.Name + "\n")
-	}
-	cert, _ := cmdutil.CredentialReader(c).ReadCert(active.MemberCert) // a backup needs none
-	return cert
 }
 
 // keyringView is the keyring in the output of backup run.

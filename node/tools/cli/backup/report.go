@@ -30,7 +30,6 @@ const keyringReportTimeout = 10 * time.Second
 var (
 	errNoAddress = errors.New("it knows no node: run it with your organisation's profile, or name --url and --reader-key")
 	errNoKey     = errors.New("it has no key of a member or its follower: run it with your organisation's profile, or name --reader-key")
-	errOlderNode = errors.New("a node of 0.5.0 has taken the report, which counts only while such a node is the primary")
 	errNoErasure = errors.New("members have not voted for set_erasure")
 )
 
@@ -38,8 +37,9 @@ var (
 type reporter struct {
 	urls string
 	cert []byte
-	// id is what nodes of 0.5.0 know the backup by.
-	id, label string
+	// label names the backup on the ledger. Its default must never change: erasures would wait for
+	// the report under the former label.
+	label string
 	// member is that of the profile, "" without one.
 	member string
 	// isAnnounced: it has reported a file before the backup had any.
@@ -56,7 +56,7 @@ var notInLabel = regexp.MustCompile(`[^\w.]+`)
 
 func (f *runFlags) newReporter(c *cobra.Command, target string,
 	cert []byte) (*reporter, error) {
-	r := &reporter{urls: f.url, cert: cert, id: f.target.backupID(c, target)}
+	r := &reporter{urls: f.url, cert: cert}
 	if p := cmdutil.ActiveProfile(c); p != nil && p.MemberCert != "" {
 		own, _ := cmdutil.CredentialReader(c).ReadCert(p.MemberCert) // a backup needs none
 		r.member, _ = client.MemberIDOf(own)
@@ -88,8 +88,8 @@ func (r *reporter) report(ctx context.Context, files []keyring.Name) error {
 type listFunc func(current keyring.Name) []keyring.Name
 
 // send asks all nodes for their files at once. It then reports to one after the other, in the order
-// of their answers, until the report is committed. So each node of 0.5.0 gets it. It gives up at
-// the first node that fails with final.
+// of their answers, until the report is committed. It gives up at the first node that fails with
+// final.
 func (r *reporter) send(ctx context.Context, list listFunc, final error) (failed error) {
 	if r.urls == "" {
 		return errNoAddress
@@ -115,9 +115,7 @@ func (r *reporter) send(ctx context.Context, list listFunc, final error) (failed
 		if a.err == nil || errors.Is(a.err, final) || errors.Is(a.err, errNoKey) {
 			return a.err
 		}
-		if failed == nil || errors.Is(failed, errOlderNode) {
-			failed = a.err
-		}
+		failed = cmp.Or(failed, a.err)
 	}
 	return failed
 }
@@ -148,7 +146,7 @@ func (r *reporter) sendTo(ctx context.Context, node *client.Client,
 	report keyring.Report) error {
 	ctx, cancel := context.WithTimeout(ctx, keyringReportTimeout)
 	defer cancel()
-	query := url.Values{"backup": {r.id}, "label": {r.label}, "member": {r.member}}
+	query := url.Values{"label": {r.label}, "member": {r.member}}
 	a, err := node.Do(ctx, http.MethodPost, nodeapi.BackupKeyringPath+"?"+query.Encode(),
 		http.Header{"Content-Type": {"application/json"}}, report.Marshal())
 	switch {
@@ -156,8 +154,6 @@ func (r *reporter) sendTo(ctx context.Context, node *client.Client,
 		return err
 	case a.Status == http.StatusUnauthorized:
 		return errNoKey
-	case a.Status == http.StatusNoContent:
-		return errOlderNode
 	}
 	if err := cmp.Or(a.Err(), json.Unmarshal(a.Body, &r.last)); err != nil {
 		return err

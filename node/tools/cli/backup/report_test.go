@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"concordat/ledger/keyring"
 	"concordat/ledger/keys"
 	"concordat/node/client"
@@ -38,4 +40,15 @@ func TestANodeThatKnowsNoErasureKeepsNoReportFromTheOthers(t *testing.T) {
 	r := &reporter{urls: stale + "," + distant, cert: service.PEM, label: "vault"}
 	fixture.Check(t, r.report(t.Context(), []keyring.Name{file}))
 	fixture.Equal(t, len(reports), 1)
+}
+
+// Ledgers store these labels, and each erasure waits for the backup of each.
+func TestDefaultLabelsStay(t *testing.T) {
+	c := new(cobra.Command)
+	c.SetContext(t.Context())
+	for place, want := range map[string]string{
+		"/mnt/night ly/": "night_ly-def37fa1", "s3://backups/ledger/": "ledger-be717fb0",
+	} {
+		fixture.Equal(t, fixture.Must(new(runFlags).newReporter(c, place, nil))(t).label, want)
+	}
 }

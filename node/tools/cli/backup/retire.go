@@ -92,8 +92,6 @@ func (a app) retireBackup(c *cobra.Command, f *runFlags, target string) error {
 	case errors.Is(err, errNoKey):
 		a.Warn("the command withdraws no organisation's report, since " + err.Error())
 		outcome = "the nodes wait for no backup that has run without a key"
-	case errors.Is(err, errOlderNode):
-		a.Warn(err.Error())
 	case err != nil:
 		return fmt.Errorf("the service was not told, so run the command again when it answers: %w", err)
 	case !wasKnown && f.label != "":

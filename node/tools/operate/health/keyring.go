@@ -72,7 +72,7 @@ func (s *Summary) judgeKeyring(f *Facts, now time.Time) {
 		s.judgeKeyringDisks(k)
 	default:
 		s.Keyring = joinParts(s.judgeKeyringNodes(k), s.judgeKeyringCopies(k),
-			s.judgeErasures(f, now), s.judgeSubjects(k), describeUnsigned(k, now))
+			s.judgeErasures(f, now), s.judgeSubjects(k))
 	}
 }
 
@@ -156,7 +156,7 @@ func (s *Summary) judgeKeyringCopies(k *keyring.Status) string {
 		return "a follower or backup has a copy"
 	}
 	s.report(Notice, "no follower or backup has reported a copy of its keyring")
-	s.addTask("somebody has to run a follower or `concordat backup run`, of version 0.5.0 or later: all sealed data is lost with the last copy of the keyring")
+	s.addTask("somebody has to run a follower or `concordat backup run`: all sealed data is lost with the last copy of the keyring")
 	return "NO follower or backup has reported a copy"
 }
 
@@ -171,11 +171,6 @@ func (s *Summary) judgeErasures(f *Facts, now time.Time) string {
 	text := escape.Plural(e.Total, "erasure", "erasures")
 	if e.ByRecoveries > 0 {
 		text += fmt.Sprintf(" (%d by a recovery whose keyring lacked those subjects)", e.ByRecoveries)
-	}
-	if e.Limit > 0 && e.Total >= e.Limit-e.Limit/10 {
-		text += fmt.Sprintf(" of at most %d", e.Limit)
-		s.report(Notice, "it can erase only "+
-			escape.Plural(e.Limit-min(e.Total, e.Limit), "more subject", "more subjects")+" until its nodes are upgraded")
 	}
 	if e.Incomplete == 0 {
 		return text
@@ -206,18 +201,6 @@ func (s *Summary) judgeSubjects(k *keyring.Status) string {
 	return fmt.Sprintf("%d of at most %d subjects", k.Subjects, k.MaxSubjects)
 }
 
-// describeUnsigned is advice, and no problem, since anybody can send such a report.
-func describeUnsigned(k *keyring.Status, now time.Time) string {
-	const shownFor = 7 * 24 * time.Hour
-	for _, n := range k.Nodes {
-		if at := time.Unix(n.UnsignedReportAt, 0); at.Unix() > 0 && now.Sub(at) < shownFor {
-			return "erasures do not wait for a backup that reported without a key at " +
-				at.UTC().Format(time.RFC3339) + ": if it is yours, upgrade its job"
-		}
-	}
-	return ""
-}
-
 // judgeRetainers warns only after the time for which keyring.Expired may retain a key.
 func (s *Summary) judgeRetainers(f *Facts, now time.Time) (list []Retainer) {
 	grace := time.Duration(f.Keyring.Record.Grace) * time.Second
@@ -242,13 +225,8 @@ func (s *Summary) judgeRetainers(f *Facts, now time.Time) (list []Retainer) {
 		}
 	}
 	for _, n := range f.Keyring.Nodes {
-		node := f.Organisations.NodeLabel(n.NodeID)
-		add(node, n.RetainsSince, "its operator has to start it, or to fix its disk")
-		if f.Keyring.MaxSubjects > 0 {
-			continue // only a node of 0.5.0 knows backups by the nodes to which they report
-		}
-		add("a backup of "+node, n.BackupRetainsSince,
-			"its owner has to run `concordat backup run`, or `concordat backup retire` if it is gone")
+		add(f.Organisations.NodeLabel(n.NodeID), n.RetainsSince,
+			"its operator has to start it, or to fix its disk")
 	}
 	return list
 }

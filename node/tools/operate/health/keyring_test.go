@@ -40,18 +40,14 @@ func TestTheKeyringIsJudged(t *testing.T) {
 		{func(k *status) { k.Completed, k.Members[0].RetainsSince = 3, due }, None, "2 not complete (grace period: 8 hours); older keyrings may be left with bob"},
 		{func(k *status) { k.Members[0].RetainsSince = due - 1 }, Notice, "bob may still have a key"},
 		{func(k *status) { k.Nodes[1].RetainsSince = due - 1 }, Notice, "node b may still have"},
-		{func(k *status) { k.Nodes[0].BackupRetainsSince = due - 1 }, Notice, "a backup of bob's node may"},
 		{func(k *status) {
 			k.Members[0].Backups = []keyring.BackupStatus{{Label: "nightly", RetainsSince: due - 1}}
 		}, Notice, "bob's backup nightly may"},
 		{func(k *status) { k.Nodes[1].Foreign = files }, Notice, "of another service"},
-		{func(k *status) { k.Nodes[1].UnsignedReportAt = now }, None, "reported without a key"},
 		{func(k *status) { k.ErasedByRecoveries = 2 }, None, "5 erasures (2 by a recovery"},
 		{func(k *status) { k.Subjects, k.MaxSubjects = 19, 30 }, None, "5 erasures"},
 		{func(k *status) { k.Subjects, k.MaxSubjects = 20, 30 }, Notice, "20 of at most 30 subjects"},
 		{func(k *status) { k.Subjects, k.MaxSubjects = 30, 30 }, NotReady, "takes no new subject"},
-		{func(k *status) { k.Erasures = 89 }, None, "89 erasures,"},
-		{func(k *status) { k.Erasures = 90 }, Notice, "only 10 more subjects"},
 	} {
 		f := &Facts{Keyring: &status{
 			Enabled: true, Record: &keyring.Record{ID: "ab", Era: 2, Grace: grace, Ready: true},
