@@ -10,8 +10,7 @@ import (
 
 const followersPath = "/gov/members/followers/"
 
-// FollowerKey asks which key a member has named for its follower. Nodes before 0.5.0 answer with
-// 404.
+// FollowerKey asks which key a member has named for its follower. CCF's nodes answer with 404.
 func (c *Client) FollowerKey(ctx context.Context,
 	memberID string) (*witness.FollowerKeyStatus, error) {
 	s := new(witness.FollowerKeyStatus)

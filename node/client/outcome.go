@@ -68,7 +68,7 @@ type Result struct {
 // JSON decodes the body into v.
 func (r *Result) JSON(v any) error { return json.Unmarshal(r.Body, v) }
 
-// Wrote reports whether writes of the handler were committed. Nodes before 0.5.0 do not tell, nor
+// Wrote reports whether writes of the handler were committed. CCF's nodes do not tell, nor
 // does any node in errors of its own.
 func (r *Result) Wrote() (wrote, known bool) {
 	said := r.Header.Get(WroteHeader)
@@ -76,7 +76,7 @@ func (r *Result) Wrote() (wrote, known bool) {
 }
 
 // FirstStatus returns the status of the first answer, if a repeat got 409 ResponseNotStored in its
-// place. It is 0 otherwise, and if a node before 0.5.0 gave either answer.
+// place. It is 0 otherwise, and if a node of 0.4.0 or earlier stored the first answer.
 func (r *Result) FirstStatus() int { return firstStatus(&r.Answer) }
 
 // addProof gives the result of a call its proof, if it has one.

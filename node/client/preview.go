@@ -39,7 +39,7 @@ type Preview struct {
 		Rows  []PreviewRow `json:"rows"`
 	} `json:"changes"`
 	Truncated bool `json:"truncated"`
-	// Omitted is nil from nodes that cut lines and values without counting them.
+	// Omitted is nil if the node does not send it.
 	Omitted *Omitted `json:"omitted,omitempty"`
 	// VotesNeeded is the number of votes of yes that accept it; 0 if no such number is known.
 	VotesNeeded int `json:"votesNeeded,omitempty"`

@@ -194,7 +194,7 @@ func TestACancelledCallCountsAgainstItsNode(t *testing.T) {
 	})
 }
 
-func TestANodeMayGoBackToAnOlderRelease(t *testing.T) {
+func TestAnAddressThatHasNamedAnAttemptMustGoOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		replies := true
 		c := mockClient(t, func(*http.Request) mockAttempt {
@@ -202,8 +202,8 @@ func TestANodeMayGoBackToAnOlderRelease(t *testing.T) {
 		}).At("https://a.invalid")
 		fixture.Must(c.Submit(t.Context(), "POST", "/pay", 1))(t)
 		replies = false
-		began := time.Now()
-		fixture.Must(c.Submit(t.Context(), "POST", "/pay", 1))(t)
-		fixture.Equal(t, time.Since(began).Truncate(time.Second), downgradeDelay)
+		for range 2 { // each call retries for a minute
+			fixture.Fails(t, fixture.Err(c.Submit(t.Context(), "POST", "/pay", 1)), ErrUnknown)
+		}
 	})
 }

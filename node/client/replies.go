@@ -7,7 +7,6 @@ import (
 	"errors"
 	"net/http"
 	"sync"
-	"time"
 )
 
 const (
@@ -17,10 +16,6 @@ const (
 	WroteHeader = "X-Concordat-Wrote"
 
 	replyToHeader = "X-Concordat-Reply-To"
-
-	// downgradeDelay is how long an address must answer as an older node does, until it counts as
-	// one again.
-	downgradeDelay = 30 * time.Second
 )
 
 var (
@@ -29,40 +24,24 @@ var (
 )
 
 // repliers has the addresses that have named an attempt. It is safe for concurrent use.
-type repliers struct {
-	mu sync.Mutex
-	// silentSince has the time of the first answer since then that named none, or zero.
-	silentSince map[string]time.Time
-}
+type repliers struct{ addresses sync.Map }
 
 // check returns an error unless an answer from an address may be taken for that to an attempt.
+// CCF's nodes name no attempt, so only an address that has once done so must go on.
 func (r *repliers) check(address, attempt string, a *Answer) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
 	switch a.Header.Get(replyToHeader) {
 	case attempt:
-		if r.silentSince == nil {
-			r.silentSince = map[string]time.Time{}
-		}
-		r.silentSince[address] = time.Time{}
+		r.addresses.Store(address, true)
 		return nil
 	case "":
 	default:
 		return errOtherAttempt
 	}
-	a.Header.Del(WroteHeader) // an older node passes on any header of the application
-	since, replies := r.silentSince[address]
-	switch {
-	case !replies || isRefusedUnread(a):
-		return nil
-	case a.Status >= http.StatusInternalServerError: // as a proxy answers for any node
-	case since.IsZero():
-		r.silentSince[address] = time.Now()
-	case time.Since(since) >= downgradeDelay:
-		delete(r.silentSince, address)
-		return nil
+	a.Header.Del(WroteHeader) // CCF passes on any header of the application
+	if _, replies := r.addresses.Load(address); replies && !isRefusedUnread(a) {
+		return errNoAttempt
 	}
-	return errNoAttempt
+	return nil
 }
 
 // isRefusedUnread reports whether an answer is a refusal that comes before a request is read.

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"net/http"
 	"strconv"
-	"strings"
 )
 
 const (
@@ -125,13 +124,6 @@ func (s *callState) afterAnswer(a *Answer) step {
 			return stepGiveUp
 		}
 		s.key = ""
-		return stepResend
-	case is(http.StatusBadRequest, "InvalidHeaderValue") && !namesTx && s.key != "" &&
-		strings.Contains(e.Message, "x-concordat-"): // an older node
-		if s.needsKey() {
-			return stepRetry
-		}
-		s.key, s.proof = "", false
 		return stepResend
 	case is(http.StatusNotFound, "FrontendNotOpen"), a.Status >= 500 && notExecuted:
 		return stepRetry

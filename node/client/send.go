@@ -159,7 +159,7 @@ func isOfRetiredNode(a *Answer) bool {
 
 // isPassingRefusal reports whether a request had no effect, and may soon succeed as it is.
 func isPassingRefusal(a *Answer) bool {
-	// Earlier releases let an application set the header, but they name each write's transaction.
+	// CCF lets an application set the header, but it names each write's transaction.
 	if a.Status < 500 || a.Header.Get(TxIDHeader) != "" {
 		return false
 	}

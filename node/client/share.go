@@ -71,19 +71,19 @@ func (s *Submission) Missing() int {
 }
 
 // encodeSubmission seals a share for the nodes if it was dealt to a hybrid key. It never falls back
-// to the plain form: a node before 0.6.0 would take that, and write all old secrets under RSA.
+// to the plain form: a node that names no hybrid keys could write all old secrets under RSA.
 func encodeSubmission(member string, dealt *EncryptedShare, share []byte) ([]byte, error) {
 	if !keys.IsHybridCiphertext(dealt.Share) {
 		return json.Marshal(map[string][]byte{"share": share})
 	}
 	if len(dealt.NodeKeys) == 0 {
-		return nil, fmt.Errorf("%w: this node is of a release before 0.6.0: recover with a later one", ErrNotPostQuantum)
+		return nil, fmt.Errorf("%w: this node names no hybrid keys of the nodes: recover again with a current program", ErrNotPostQuantum)
 	}
 	sealed := map[string][]byte{}
 	for id, pem := range dealt.NodeKeys {
 		key, err := keys.ParseHybridRecipientPEM([]byte(pem))
 		if err != nil {
-			return nil, fmt.Errorf("%w: node %.8q has no hybrid key: remove it, or recover again with version 0.6.0 or later", ErrNotPostQuantum, id)
+			return nil, fmt.Errorf("%w: node %.8q has no hybrid key: remove it, or recover again with a current program", ErrNotPostQuantum, id)
 		}
 		if sealed[id], err = key.Seal(rand.Reader, keys.SubmissionFor(member, id),
 			share); err != nil {

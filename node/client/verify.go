@@ -34,7 +34,7 @@ func (c *Client) verifyProposal(ctx context.Context, id string,
 	err = c.GetJSON(ctx, "/gov/members/proposals/"+url.PathEscape(id)+"/signature"+govVersion,
 		&signed)
 	if refusal, ok := errors.AsType[*ServiceError](err); ok {
-		return unchecked + "This node does not give it, and may be of an older version: " +
+		return unchecked + "This node does not give it: " +
 			refusal.Message, nil
 	}
 	if err != nil {

@@ -61,7 +61,7 @@ def test_the_programs_key_is_kept_and_refused_once(serve: Any, connect: Any) -> 
 
 OTHER_ANSWERS = {
     "an endpoint with keys": {"status": 204},
-    "an older node": {"status": 405},
+    "a node of CCF": {"status": 405},
     "another status": {"status": 200, "headers": IGNORED},
     "a busy node": {"status": 503, "headers": {**NOT_RUN, "retry-after": "60"}},
     "a foreign answer": {"status": 204, "headers": {**IGNORED, "x-concordat-reply-to": "another"}},

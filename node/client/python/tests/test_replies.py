@@ -1,4 +1,4 @@
-"""What nodes say since 0.5.0: whose reply a response is, and what the handler did."""
+"""What nodes say: whose reply a response is, and what the handler did."""
 
 import json
 from typing import Any
@@ -42,14 +42,14 @@ def test_a_refusal_before_reading_needs_no_reply(serve: Any, connect: Any) -> No
         client.submit("POST", "/app/pay")
 
 
-@pytest.mark.parametrize(("status", "is_taken"), [(200, True), (502, False)])
-def test_a_node_may_go_back_to_an_earlier_version(
-    status: int, is_taken: bool, serve: Any, connect: Any, pauses: list[float]
+@pytest.mark.parametrize("status", [200, 502])
+def test_an_address_that_has_replied_must_go_on(
+    status: int, serve: Any, connect: Any, pauses: list[float]
 ) -> None:
     client = connect(serve(REPLY, *6 * [{"status": status}], OK, REPLY))
     client.read("/app/pay")
-    assert (client.read("/app/pay").json() != "own") == is_taken
-    assert len(pauses) == (5 if is_taken else 7)
+    assert client.read("/app/pay").json() == "own"
+    assert len(pauses) == 7
 
 
 @pytest.mark.parametrize(

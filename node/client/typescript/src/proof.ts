@@ -24,7 +24,7 @@ export interface Claims {
     measurement?: string;
     host_data?: string;
   };
-  /** Of the transaction, in milliseconds since 1970. Proofs of 0.4.0 have none. */
+  /** Of the transaction, in milliseconds since 1970. Stored proofs of 0.4.0 have none. */
   time?: number;
   caller: {
     policy: string;

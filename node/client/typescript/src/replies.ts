@@ -2,23 +2,15 @@
 import type { Result } from "./result.js";
 import { REPLY_TO_HEADER } from "./transport.js";
 
-const DOWNGRADE_MS = 30_000;
-
-/** Knows the addresses that repeat the id of an attempt, as nodes do since 0.5.0. */
+/** Knows the addresses that repeat the id of an attempt. CCF's nodes never do. */
 export class Replies {
-  readonly #lackingSince = new Map<string, number | undefined>();
+  readonly #replying = new Set<string>();
 
   belongs(host: string, attemptId: string, result: Result): boolean {
     const replyTo = result.headers.get(REPLY_TO_HEADER);
-    if (replyTo === attemptId) this.#lackingSince.set(host, undefined);
+    if (replyTo === attemptId) this.#replying.add(host);
     if (replyTo !== null) return replyTo === attemptId;
-    if (!this.#lackingSince.has(host) || precedesReading(result)) return true;
-    if (result.status >= 500) return false; // A proxy's own answer does not tell the node's version.
-    const since = this.#lackingSince.get(host) ?? performance.now();
-    this.#lackingSince.set(host, since);
-    // The node has gone back to an earlier version.
-    if (performance.now() - since >= DOWNGRADE_MS) this.#lackingSince.delete(host);
-    return false;
+    return !this.#replying.has(host) || precedesReading(result);
   }
 }
 

@@ -43,11 +43,6 @@ export const isHandlerFailure = ({ status, headers }: Result) =>
 
 const isNodeFailure = (answer: Result) => answer.status >= 500 && !isHandlerFailure(answer);
 
-const isOlderNode = (answer: Result) =>
-  isError(answer, 400, "InvalidHeaderValue") &&
-  !answer.transactionId &&
-  answer.error?.message.includes("x-concordat-");
-
 /** An iterator also retries these refusals. */
 export const mayPass = ({ status }: Result) => status === 408 || status === 429 || status >= 500;
 
@@ -139,7 +134,7 @@ export class WriteRules implements Rules {
     return this.inDoubt ? "give up" : "refused";
   }
 
-  /** Handles an endpoint or a node that has no proofs, or does not promise to honour keys. */
+  /** Handles an endpoint that has no proofs, or does not promise to honour keys. */
   #askForLess(answer: Result): Step | undefined {
     const lacks = (code: string) => isError(answer, 400, code) && isNotExecuted(answer);
     const keyed = this.idempotencyKey !== undefined;
@@ -151,12 +146,6 @@ export class WriteRules implements Rules {
     if (keyed && lacks("NotIdempotent")) {
       if (needsKey) return "give up";
       this.idempotencyKey = undefined;
-      return "resend";
-    }
-    if ((keyed || this.#wantsProof) && isOlderNode(answer)) {
-      if (needsKey) return "retry";
-      this.idempotencyKey = undefined;
-      this.#wantsProof = false;
       return "resend";
     }
     return undefined;

@@ -31,7 +31,7 @@ export function reply(status: number, body: unknown = {}, headers = {}): Reply {
   return (response) => response.writeHead(status, headers).end(JSON.stringify(body));
 }
 
-/** Repeats the attempt's id, as nodes do since 0.5.0. */
+/** Repeats the attempt's id, as Concordat's nodes do. */
 export function replying(next: Reply): Reply {
   return (response) =>
     next(response.setHeader("x-concordat-reply-to", response.req.headers["x-concordat-attempt"]!));

@@ -54,7 +54,7 @@ test("the program's key is kept, and refused once", async (t) => {
 
 const otherAnswers: Record<string, Reply> = {
   "an endpoint with keys": reply(204),
-  "an older node": reply(405),
+  "a node of CCF": reply(405),
   "another status": reply(200, {}, ignored),
   "a busy node": reply(503, {}, { ...notExecuted, "retry-after": "60" }),
   "a foreign answer": reply(204, {}, { ...ignored, "x-concordat-reply-to": "another" }),

@@ -1,4 +1,4 @@
-// What nodes say since 0.5.0: whose reply a response is, and what the handler did.
+// What nodes say: whose reply a response is, and what the handler did.
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { connect, OutcomeUnknownError, RefusedError, verify } from "../src/node.js";
@@ -31,7 +31,7 @@ test("a foreign response is never a result", async (t) => {
 });
 
 test("the node says what happened", async (t) => {
-  const ofOlderNode = refusal(503, "Closed", { "x-concordat-wrote": "no" });
+  const ofCcf = refusal(503, "Closed", { "x-concordat-wrote": "no" });
   for (const [error, ...script] of [
     [RefusedError, handled(503, "no")],
     [RefusedError, handled(404, "no", "FrontendNotOpen")],
@@ -39,7 +39,7 @@ test("the node says what happened", async (t) => {
     [RefusedError, hangUp, handled(403, "yes")],
     [OutcomeUnknownError, hangUp, handled(403, "no")],
     [RefusedError, hangUp, notStored("403")],
-    [OutcomeUnknownError, ofOlderNode, reply(403)],
+    [OutcomeUnknownError, ofCcf, reply(403)],
   ] as const) {
     const node = await mockNode(t, service, ...script);
     await assert.rejects(connect(node.url, service.cert).submit("POST", "/app/x"), error);

@@ -35,7 +35,7 @@ func (f *cannedService) open(text, preview string) {
 	f.answers["/gov/service/members"] = `{"value":[]}`
 }
 
-const codeUnverified = "WARNING Unverified: The text was not checked against the proposer's signature. This node does not give it, and may be of an older version: no such thing\n"
+const codeUnverified = "WARNING Unverified: The text was not checked against the proposer's signature. This node does not give it: no such thing\n"
 
 const previewed = `{"proposalId":"p1","proposerId":"m","transactionId":"2.9","valid":true,"applies":true,
 "resolution":{"now":{"state":"Open"},"afterYesOf":[{"memberId":"aaaaaaaaaaaa","state":"Accepted"}],"votes":{},"voteFailures":{}},

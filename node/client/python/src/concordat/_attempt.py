@@ -19,7 +19,6 @@ _MIN_BYTES_PER_SECOND = 1 << 10  # below this rate a node counts as silent
 _DRAIN_BYTES_PER_SECOND, _MAX_BUFFERED_BYTES = 32 << 10, 4 << 20
 _CONNECT_TIMEOUT_SECONDS = 5.0
 _MAX_BODY_BYTES = 64 << 20
-_DOWNGRADE_SECONDS = 30.0
 
 
 class Deadline:
@@ -39,28 +38,17 @@ class Deadline:
 
 
 class Replies:
-    """Knows the addresses that repeat the id of an attempt, as nodes do since 0.5.0."""
+    """Knows the addresses that repeat the id of an attempt. CCF's nodes never do."""
 
     def __init__(self) -> None:
-        self._lacking_since: dict[bytes, float | None] = {}
+        self._replying: set[bytes] = set()
 
     def belongs(self, address: bytes, attempt_id: str, result: Result) -> bool:
         reply_to = result.headers.get("x-concordat-reply-to")
         if reply_to == attempt_id:
-            self._lacking_since[address] = None
+            self._replying.add(address)
             return True
-        if reply_to is not None:
-            return False
-        if address not in self._lacking_since or _precedes_reading(result):
-            return True
-        if result.status >= 500:  # a proxy's own answer does not tell the node's version
-            return False
-        now, since = time.monotonic(), self._lacking_since.get(address)
-        if since is None:
-            self._lacking_since[address] = now
-        elif now - since >= _DOWNGRADE_SECONDS:  # the node has gone back to an earlier version
-            self._lacking_since.pop(address, None)
-        return False
+        return reply_to is None and (address not in self._replying or _precedes_reading(result))
 
 
 def _precedes_reading(result: Result) -> bool:
@@ -129,7 +117,7 @@ class Attempt:
 
     def result(self, response: httpx.Response) -> Result | Failure:
         headers = response.headers
-        if "x-concordat-reply-to" not in headers:  # at an older node an app can set it
+        if "x-concordat-reply-to" not in headers:  # at a node of CCF an app can set it
             headers.pop("x-concordat-wrote", None)
         result = Result(response.status_code, headers, bytes(self._body), self.request.content)
         address = self.request.url.netloc

@@ -164,11 +164,6 @@ class Call:
                     return self.give_up()
                 self.key = None
                 return 0
-            case 400, "InvalidHeaderValue" if self.key and _is_from_older_node(result):
-                if self._needs_key():
-                    return self._retry()
-                self.wait, self.key = RECEIPT, None
-                return 0
             case 404, "FrontendNotOpen":
                 return self._retry()
             # A node calls a committed transaction invalid until a recovered service is open.
@@ -237,10 +232,6 @@ def _parse_retry_after(attempt: Result | Failure) -> int:
 
 def _is_not_executed(result: Result) -> bool:
     return result.headers.get("x-concordat-executed") == "no" and not result.transaction_id
-
-
-def _is_from_older_node(result: Result) -> bool:
-    return not result.transaction_id and "x-concordat-" in (result.message or "")
 
 
 def _is_from_handler(result: Result) -> bool:

@@ -30,7 +30,7 @@ class Answer:
 
     The last `signature_size` bytes of a signed `request` are zeros, so it cannot be sent again.
     `unsigned` lists which of "method", "target" and "body" no signature of the caller covers.
-    `time` is the transaction's, in milliseconds since 1970. Proofs of 0.4.0 have none.
+    `time` is the transaction's, in milliseconds since 1970. Stored proofs of 0.4.0 have none.
     """
 
     app: dict[str, str]
