@@ -65,7 +65,7 @@ func explainOutcome(failed *client.CallError, header http.Header) error {
 	case failed.Key == "" || failed.Result != nil && failed.Result.Status == http.StatusConflict:
 		return fmt.Errorf("%w. %s", failed, lookBeforeRepeat)
 	case failed.IsKeyUnconfirmed:
-		return fmt.Errorf("%w. %s. No node has shown that it knows keys: only if the service runs Concordat 0.5.0 or later, a repeat with -H '%s: %s' is safe", failed, lookBeforeRepeat, idempotencyHeader, failed.Key)
+		return fmt.Errorf("%w. %s. No node has shown that it knows keys: only if the service runs Concordat and not CCF, a repeat with -H '%s: %s' is safe", failed, lookBeforeRepeat, idempotencyHeader, failed.Key)
 	case header.Get(idempotencyHeader) != "":
 		return cmdutil.NotReady(fmt.Errorf("%w. Run the same command again: with %s: %s it writes only once", failed, idempotencyHeader, failed.Key))
 	}

@@ -98,7 +98,7 @@ type chainReport struct {
 	Rows    uint64               `json:"rows"`
 	Gaps    []disclosed.Gap      `json:"gaps"`
 	Steps   []txtime.Step        `json:"steps,omitempty"`
-	// LacksSteps is set if a node of 0.5.0 made a page.
+	// LacksSteps is set if a stored page was made by a node of 0.5.0.
 	LacksSteps bool   `json:"steps_unknown,omitempty"`
 	File       string `json:"file,omitempty"`
 }
@@ -177,7 +177,7 @@ func (r *chainReport) writeText(w io.Writer) {
 		fmt.Fprintf(w, "  STEP     %s, so rows may be misdated by as much\n", step)
 	}
 	if r.LacksSteps {
-		fmt.Fprintln(w, "  clock    A node of 0.5.0 made pages, and names no wrong clock: fetch them anew after the upgrade.")
+		fmt.Fprintln(w, "  clock    A node of 0.5.0 made pages, and names no wrong clock: fetch them anew.")
 	}
 	if r.File != "" {
 		fmt.Fprintf(w, "  written  %s\n", escape.Line(r.File))

@@ -100,7 +100,7 @@ func (f *fetchFlags) addAdvice(err error, chain *disclosed.Chain) error {
 	case ok && response.Code == "HistoryUnavailable" && chain.Last != nil:
 		return fmt.Errorf("%w The saved pages cannot be continued without transaction %d: if that is lost, fetch into a new folder", err, chain.Last.Signature.Seqno)
 	case ok && response.Code == "ResourceNotFound":
-		return fmt.Errorf("%w Nodes before 0.5.0 serve no disclosures: have them upgraded", err)
+		return fmt.Errorf("%w CCF's nodes serve no disclosures: ask a node that runs Concordat", err)
 	}
 	return err
 }

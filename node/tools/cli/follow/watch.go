@@ -133,7 +133,7 @@ func fetchStatus(ctx context.Context, dir string) (*follow.Status, error) {
 func (a app) printStatus(ctx context.Context, dir string, maxAge time.Duration,
 	isOwnHealth bool) error {
 	s, err := fetchStatus(ctx, dir)
-	if err == nil && s.SignsWith == "" { // its last run may have been one of 0.5.0
+	if err == nil && s.SignsWith == "" { // 0.5.0 stored a status without stray keyrings
 		files := backup.KeyringDirs{filepath.Join(dir, "keyring")}
 		s.StrayKeyrings, err = files.RetainedKeyrings(ctx)
 	}

@@ -135,7 +135,7 @@ func (r *fieldReader) fetchCandidates(what string) ([]idCandidate, error) {
 // node.
 func (r *fieldReader) appendVacantSeats(service *client.Client, nodes []idCandidate) []idCandidate {
 	var vacant struct{ Seats []struct{ ID string } }
-	_ = service.GetJSON(r.ctx, "/node/network/vacant_seats", &vacant) // older services have none
+	_ = service.GetJSON(r.ctx, "/node/network/vacant_seats", &vacant) // CCF's services have none
 	for _, seat := range vacant.Seats {
 		if !slices.ContainsFunc(nodes, func(n idCandidate) bool { return n.id == seat.ID }) {
 			nodes = append(nodes, idCandidate{seat.ID, "vacant seat"})

@@ -85,7 +85,7 @@ func (a app) runFollowerKey(ctx context.Context, f *followerKeyFlags, args []str
 	}
 	status, err := service.FollowerKey(ctx, m.ID)
 	if err != nil {
-		return fmt.Errorf("asking for your follower's key, which takes nodes of version 0.5.0 or later: %w", err)
+		return fmt.Errorf("asking for your follower's key: %w", err)
 	}
 	if !f.remove {
 		if err := f.checkKeyFile(status.Cert, len(args) == 0); err != nil {

@@ -27,7 +27,7 @@ import (
 func (a app) membersCmd() *cobra.Command {
 	var former organisation.FormerList
 	fetch := func(c *client.Client, ctx context.Context) ([]client.MemberInfo, error) {
-		former, _ = roster.FetchFormer(ctx, c) // older nodes do not tell
+		former, _ = roster.FetchFormer(ctx, c) // CCF's nodes do not tell
 		return c.Members(ctx)
 	}
 	footer := func(w io.Writer) { writeFormer(w, former) }

@@ -255,13 +255,6 @@ func TestOmittedRowsAreAnnouncedFirst(t *testing.T) {
 	n.preview(tableChange("public:t", row))
 	startsWith(t, n.run("diff").Prints(`  "+k⟨LF⟩fake" is added`),
 		"WARNING Incomplete: 3 lines are not shown.\n")
-	for _, cut := range []string{"+ab… (460 bytes)", "@@ and more: 1 lines before, 300 lines after @@",
-		`+  "role": "(text of 600 bytes, SHA-256 ab)"`} {
-		older := tableChange("public:t", object{"change": "added", "lines": []string{cut}})
-		older["omitted"] = nil
-		n.preview(older)
-		startsWith(t, n.run("diff"), "WARNING Incomplete: This node, of an older version")
-	}
 }
 
 func TestShowHasWhatItsSentencesLack(t *testing.T) {

@@ -38,7 +38,7 @@ func (f *ruleFlags) addFlags(c *cobra.Command, spec *action.Action) {
 }
 
 // fetchRule returns the rule in force, nil for none. A proposal can be written without a service,
-// and for one of an earlier release. Only one that is submitted now needs an answer.
+// and for one that runs CCF. Only one that is submitted now needs an answer.
 func (r *fieldReader) fetchRule(name string, submits bool) (map[string]any, error) {
 	if !consortium.IsRule(name) {
 		return nil, nil

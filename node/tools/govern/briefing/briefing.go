@@ -103,7 +103,7 @@ func (s *serviceState) fetchLists(ctx context.Context, service *client.Client) e
 	s.members, errs[1] = service.Members(ctx)
 	s.users, errs[2] = service.Users(ctx)
 	errs[3] = service.GetJSON(ctx, "/gov/service/nodes"+apiVersion, &s.nodes)
-	s.former, _ = roster.FetchFormer(ctx, service) // older nodes do not tell
+	s.former, _ = roster.FetchFormer(ctx, service) // CCF's nodes do not tell
 	return cmp.Or(errs[:]...)
 }
 

@@ -126,7 +126,7 @@ func (p *textPage) writeDecisions(o *preview.Overview) {
 	}
 }
 
-// writeLegacyOverview adds what nodes of earlier releases and of CCF can tell.
+// writeLegacyOverview adds what CCF's nodes can tell.
 func (p *textPage) writeLegacyOverview(s *serviceState, d *action.Directory) {
 	for _, u := range s.users {
 		p.writeLine("User %s%s", action.NameWithID(d.Users[u.ID], u.ID), formatDataSuffix(u.Data))

@@ -59,7 +59,7 @@ var codeActions = []string{
 var digestPattern = regexp.MustCompile(`^[0-9a-f]{64,96}$`)
 
 // parseUpgrade returns nil unless a proposal names exactly one new code, and either moves the seats
-// to it or brings a constitution. Constitutions up to 0.3.0 can do only the second.
+// to it or brings a constitution. A stored constitution of 0.3.0 can do only the second.
 func parseUpgrade(text []byte) *Upgrade {
 	p, _ := action.ParseProposal(text) // a text that is not JSON has no actions
 	u, isUpgrade := new(Upgrade), false
@@ -173,7 +173,7 @@ func compareVersions(a, b string) int {
 	return slices.Compare(numbers(a), numbers(b))
 }
 
-// Title returns words such as "Upgrade from 0.4.0 to 0.5.0". A claim stands in it only as one.
+// Title returns words such as "Upgrade from 1.1.0 to 1.2.0". A claim stands in it only as one.
 func (u *Upgrade) Title() string {
 	title := "Upgrade"
 	if u.isOpen && u.hasMoved {

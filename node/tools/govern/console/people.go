@@ -61,7 +61,7 @@ func (c *Console) listParticipants(ctx context.Context) (*participantList, error
 		[]participantDetail{}, []participantDetail{}, info.Configuration.RecoveryThreshold,
 		[]formerMember{},
 	}
-	former, _ := roster.FetchFormer(ctx, c.Service) // older nodes do not tell
+	former, _ := roster.FetchFormer(ctx, c.Service) // CCF's nodes do not tell
 	for _, f := range former {
 		r.Former = append(r.Former,
 			formerMember{participant{ID: f.MemberID, Name: f.Label()}, string(f.Why), f.Left})

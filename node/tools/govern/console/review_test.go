@@ -14,8 +14,7 @@ import (
 func TestAYesForAnIncompletePageIsAskedFor(t *testing.T) {
 	const rows = `"valid":true,"applies":true,"changes":[{"table":"t","rows":[{"key":"k",%s}]}]`
 	for preview, want := range map[string]string{
-		`{"omitted":{},` + fmt.Sprintf(rows, `"omitted":7`) + `}`:        "7 lines are not shown",
-		`{` + fmt.Sprintf(rows, `"lines":["+/* */… (460 bytes)"]`) + `}`: "cuts long rows",
+		`{"omitted":{},` + fmt.Sprintf(rows, `"omitted":7`) + `}`: "7 lines are not shown",
 		``: "did not try the proposal",
 	} {
 		s, c := newFakeService(t)

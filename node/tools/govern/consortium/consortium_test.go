@@ -88,24 +88,24 @@ func TestRecordsKeepOtherData(t *testing.T) {
 	}
 }
 
-func TestRulesOfAnEarlierRelease(t *testing.T) {
+func TestRulesInForce(t *testing.T) {
 	mux := http.NewServeMux()
-	mux.HandleFunc("/gov/service/overview", func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = w.Write([]byte(`{"decided":[
-			{"table":"public:ccf.gov.nodes.replacement","rows":[{"value":"{\"uses\":9,\"operators\":[]}"}]},
-			{"table":"public:ccf.gov.members.root_recording","rows":[{"value":"500 bytes"}]}]}`))
-	})
 	server := httptest.NewTLSServer(mux)
 	defer server.Close()
 	c := fixture.Must(client.New(client.Options{
 		URL: server.URL, ServiceCert: keys.CertPEM(server.Certificate().Raw),
 	}))(t)
 	defer c.Close()
+	fixture.Equal(t, fixture.Err(RuleInForce(t.Context(), c, "set_root_recording")), ErrRuleUnknown, "CCF")
+
+	mux.HandleFunc("/gov/service/rules", func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write([]byte(`{"set_node_replacement":{"uses":9,"operators":[]},"set_root_recording":"a"}`))
+	})
 	for name, want := range map[string]string{
 		"set_node_replacement": `{"uses":9}`, "set_certificate_renewal": `null`,
 	} {
 		rule := fixture.Must(RuleInForce(t.Context(), c, name))(t)
 		fixture.Equal(t, string(fixture.Encode(t, rule)), want)
 	}
-	fixture.Equal(t, fixture.Err(RuleInForce(t.Context(), c, "set_root_recording")), ErrRuleUnknown)
+	fixture.Fails(t, fixture.Err(RuleInForce(t.Context(), c, "set_root_recording")), "the rule of")
 }

@@ -31,7 +31,7 @@ func ListUnrecorded(changes []electorate.Change, present organisation.List,
 // fetchUnrecorded returns those of whom the node knows. One that began with a snapshot knows few.
 func fetchUnrecorded(ctx context.Context, c *client.Client, present organisation.List) []string {
 	var report struct{ Electorate electorate.History }
-	_ = c.GetJSON(ctx, "/gov/recovery/readiness?local=true", &report) // older nodes do not tell
+	_ = c.GetJSON(ctx, "/gov/recovery/readiness?local=true", &report) // CCF's nodes do not tell
 	former, _ := roster.FetchFormer(ctx, c)                           // nor this
 	return ListUnrecorded(report.Electorate.Changes, present, former)
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 
@@ -13,8 +14,8 @@ import (
 	"concordat/node/client"
 )
 
-// ErrRuleUnknown comes from a node of an earlier release.
-var ErrRuleUnknown = errors.New("this node's release does not tell the rule in force")
+// ErrRuleUnknown comes from a node of CCF.
+var ErrRuleUnknown = errors.New("this node does not tell the rule in force")
 
 // IsRule reports whether an action replaces a whole rule, so that an edit has to start from it.
 func IsRule(name string) bool { return tables.Rules[name] != "" || name == "set_erasure" }
@@ -29,7 +30,7 @@ func RuleInForce(ctx context.Context, c *client.Client, name string) (map[string
 	err := c.GetJSON(ctx, "/gov/service/rules"+apiVersion, &rules)
 	row := rules[name]
 	if isNotFound(err) {
-		row, err = FetchFromOverview(ctx, c, tables.Rules[name])
+		return nil, ErrRuleUnknown
 	}
 	if err != nil || row == nil {
 		return nil, err
@@ -37,8 +38,8 @@ func RuleInForce(ctx context.Context, c *client.Client, name string) (map[string
 	var args map[string]any
 	d := json.NewDecoder(bytes.NewReader(row))
 	d.UseNumber()
-	if d.Decode(&args) != nil {
-		return nil, ErrRuleUnknown // an overview has only the digest of a long row
+	if err := d.Decode(&args); err != nil {
+		return nil, fmt.Errorf("the rule of %s: %w", name, err)
 	}
 	maps.DeleteFunc(args, func(field string, value any) bool {
 		list, isList := value.([]any)

@@ -25,7 +25,7 @@ import (
 // UnitsDir has the exports of an organisation whose node and follower run under systemd.
 const UnitsDir = "systemd"
 
-// exportRecordFile is in ExportDir or UnitsDir. An export of 0.6.0 has left none.
+// exportRecordFile is in ExportDir or UnitsDir. A folder that 0.6.0 exported has none.
 const exportRecordFile = "exported.json"
 
 // HasUnits reports whether the node and the follower of a folder run under systemd, from exports.

@@ -129,7 +129,7 @@ func fetchDecided(ctx context.Context, service *client.Client) (map[string]bool,
 	}
 	var rules map[string]any
 	err := service.GetJSON(ctx, "/gov/service/overview"+version, &overview)
-	_ = service.GetJSON(ctx, "/gov/service/rules"+version, &rules) // releases without it erase nothing
+	_ = service.GetJSON(ctx, "/gov/service/rules"+version, &rules) // CCF lacks it, and erases nothing
 	hasRows := map[string]bool{"": true, erasureRule: rules[erasureRule] != nil}
 	for _, t := range overview.Decided {
 		hasRows[t.Table] = len(t.Rows) > 0

@@ -7,8 +7,8 @@
 package review
 
 import (
+	"cmp"
 	"context"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -40,7 +40,7 @@ type Dossier struct {
 }
 
 // WithFormer returns members and those who left, with the status Former, so that a proposal's past
-// has names. Older nodes tell of none.
+// has names. CCF's nodes tell of none.
 func WithFormer(ctx context.Context, service *client.Client,
 	members []client.MemberInfo) []client.MemberInfo {
 	former, _ := roster.FetchFormer(ctx, service)
@@ -144,29 +144,16 @@ func joinFirstFew(list []string) string {
 	return strings.Join(list, "; ")
 }
 
-// cutUncounted matches the lines in which a node that does not count omissions left something out.
-var cutUncounted = regexp.MustCompile(
-	`^@@ and more|… \(\d+ bytes\)$|\((text|JSON) of \d+ bytes, |^.\d+ bytes, SHA-256 .*…$`)
-
 // describeOmissions returns the sentences that say what a preview lacks.
 func describeOmissions(p *client.Preview) (sentences []string) {
-	var count diff.Omissions
-	cut := p.Truncated
+	omitted := cmp.Or(p.Omitted, new(client.Omitted))
+	count := diff.Omissions{Warnings: omitted.Warnings}
 	for _, t := range p.Changes {
 		for _, row := range t.Rows {
 			count.Lines += max(row.Omitted, 0)
-			cut = cut || t.Table != tables.ModulesBytecode && (cutUncounted.MatchString(row.Key) ||
-				slices.ContainsFunc(row.Lines, cutUncounted.MatchString))
 		}
 	}
-	if p.Omitted == nil {
-		if !cut {
-			return nil
-		}
-		return []string{"This node, of an older version, cuts long rows and lists."}
-	}
-	count.Warnings = p.Omitted.Warnings
-	for _, rows := range p.Omitted.Rows {
+	for _, rows := range omitted.Rows {
 		count.Rows += max(rows, 0)
 	}
 	if text := count.String(); text != "" {

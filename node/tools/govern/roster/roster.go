@@ -34,7 +34,7 @@ func Fetch(ctx context.Context, c *client.Client) (organisation.List, error) {
 	return list, nil
 }
 
-// FetchFormer returns the members who left. Nodes up to 0.4.0 answer with an error.
+// FetchFormer returns the members who left. CCF's nodes answer with an error.
 func FetchFormer(ctx context.Context, c *client.Client) (organisation.FormerList, error) {
 	var list struct{ Value organisation.FormerList }
 	err := c.GetJSON(ctx, "/gov/service/former-members?api-version=2024-07-01", &list)

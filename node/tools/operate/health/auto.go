@@ -19,7 +19,7 @@ func UsesAuto(ctx context.Context, c *client.Client) (bool, error) {
 		return err == nil, err
 	}
 	r, err := fetchReadiness(ctx, c, readinessPath)
-	if err != nil { // an older node tells only of itself
+	if err != nil { // without a report only this node counts, and CCF's have no such command
 		return c.GetJSON(ctx, boot.Path, new(boot.Answer)) == nil, nil
 	}
 	isAuto := func(n readiness.Node) bool { return n.Command == "Auto" }

@@ -77,7 +77,7 @@ func RunChecklist(f *Facts, w Workstation, now time.Time) []Check {
 	c := &checklist{Facts: f, Workstation: w, now: now, row: "service"}
 	isKnown := f.isServing() && f.Fault == nil && f.Readiness != nil && f.Member != nil
 	if !isKnown {
-		c.miss("concordat status", "the service is not open and well, is older than 0.5.0, or lacks your member")
+		c.miss("concordat status", "the service is not open and well, runs CCF, or lacks your member")
 	}
 	for _, row := range checklistRows {
 		if c.row = row.name; isKnown {

@@ -14,7 +14,7 @@ import (
 )
 
 // fetchExpiring finds the certificates of users and token issuers that may need renewal. If no
-// primary tells, as with older nodes, it reads those of all users.
+// primary tells, as with CCF's nodes, it reads those of all users.
 func (f *Facts) fetchExpiring(ctx context.Context, c *client.Client) error {
 	var primary struct{ Warnings []certs.Warning }
 	if c.GetJSON(ctx, "/node/network/expiry", &primary) == nil {

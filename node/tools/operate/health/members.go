@@ -144,9 +144,9 @@ func ChangeWarning(ctx context.Context, c *client.Client, at ledger.Seqno) strin
 		return unknown
 	}
 	if err != nil || !r.Electorate.Opened || r.Electorate.Written < at {
-		return "" // older nodes do not tell
+		return "" // CCF's nodes do not tell
 	}
-	former, _ := roster.FetchFormer(ctx, c) // older nodes do not tell
+	former, _ := roster.FetchFormer(ctx, c) // CCF's nodes do not tell
 	for deadline := time.Now().Add(seenTimeout); ; {
 		r, err = fetchReadiness(ctx, c, readinessPath)
 		if err != nil {

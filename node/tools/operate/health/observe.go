@@ -293,7 +293,7 @@ func (f *Facts) isRecovering() bool {
 func (f *Facts) probe(ctx context.Context, c *client.Client, url string) {
 	get, network := c.GetJSON, new(nodeapi.Network)
 	var self nodeapi.SelfReport
-	if get(ctx, nodeapi.HealthPath, &self) == nil { // older nodes lack it
+	if get(ctx, nodeapi.HealthPath, &self) == nil { // CCF's nodes lack it
 		f.SelfReports = []nodeapi.SelfReport{self}
 	}
 	f.Fault = get(ctx, nodeapi.NetworkPath, network)
@@ -309,7 +309,7 @@ func (f *Facts) probe(ctx context.Context, c *client.Client, url string) {
 	}
 	f.Network = network
 	if approvals := new(Approvals); network.Status == tables.ServiceRecovering &&
-		get(ctx, "/gov/recovery/approvals", approvals) == nil { // older nodes lack it
+		get(ctx, "/gov/recovery/approvals", approvals) == nil { // CCF's nodes lack it
 		f.Approvals = approvals
 	}
 	if f.Unverified != nil && network.Status != tables.ServiceOpen {

@@ -30,7 +30,7 @@ func describePowerCut(f *Facts) string {
 	}
 	r := f.Readiness
 	if r == nil {
-		return cmp.Or(unsealed, "unknown, since this node does not report on nodes and followers; older versions do not")
+		return cmp.Or(unsealed, "unknown, since this node does not report on nodes and followers; CCF's nodes do not")
 	}
 	needed := countNeededNodes(len(r.Nodes), f.VacantSeats)
 	if needed > len(r.Nodes) {
@@ -81,7 +81,7 @@ var nodeObstacles = []struct {
 		"may lose commits and need the members, since ledger.sync is none on node %s",
 	}, {
 		func(n *readiness.Node) bool { return n.Command == "" },
-		"unknown, since there is no report from node %s (silent, or of an older version)",
+		"unknown, since there is no report from node %s",
 	},
 }
 
@@ -137,7 +137,7 @@ func describeAbsentFollowers(r *readiness.Report) string {
 		return ""
 	}
 	return "may need the members, since no follower checks in as ready for " +
-		nameMembers(r, absent) + " (`concordat up` starts a follower; after a recovery it needs some seconds; those of older versions never check in)"
+		nameMembers(r, absent) + " (`concordat up` starts a follower; after a recovery it needs some seconds)"
 }
 
 func describeMissingRule(r *readiness.Report) string {

@@ -40,7 +40,7 @@ var probeAdvice = map[string]string{
 type Work struct {
 	ID string `json:"-"`
 	// Failed are the parts that did not finish a write, and Unreached the nodes that did not get a
-	// large message. A node up to 0.4.0 does neither.
+	// large message. A node of CCF does neither.
 	Failed, Unreached []string
 	// Fault is why the node did not respond, and ReadFault why it confirmed no linearizable read.
 	Fault, ReadFault error `json:"-"`
@@ -84,7 +84,7 @@ func (w *Work) writeAndSend(ctx context.Context, node *client.Client) error {
 	switch {
 	case err != nil:
 		return err
-	case client.NotThere(a.Err()): // older nodes lack it
+	case client.NotThere(a.Err()): // CCF's nodes lack it
 		return nil
 	case a.Err() != nil:
 		return a.Err()

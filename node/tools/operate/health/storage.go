@@ -26,7 +26,7 @@ const (
 func (f *Facts) fetchStorage(ctx context.Context, c *client.Client) error {
 	var response struct{ Nodes []scrub.Report }
 	err := c.GetJSON(ctx, "/node/network/storage", &response)
-	if client.NotThere(err) { // older nodes lack it
+	if client.NotThere(err) { // CCF's nodes lack it
 		return nil
 	}
 	f.Storage = response.Nodes

@@ -7,7 +7,7 @@ import (
 )
 
 // fetchClosed finds strangers a danger only on hardware, since the virtual platform keeps no secret
-// anyway. A node before 0.6.0 does not answer, and cannot be closed.
+// anyway. A node of CCF does not answer, and cannot be closed.
 func (f *Facts) fetchClosed(ctx context.Context, c *client.Client) {
 	var rule struct{ Closed bool }
 	err := c.GetJSON(ctx, "/node/service/readers", &rule)

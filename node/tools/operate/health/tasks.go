@@ -28,7 +28,7 @@ type Seating struct {
 // VacantSeat is a seat without a node.
 type VacantSeat struct{ ID, Operator string }
 
-// fetchRuleOperators leaves them unknown if the node is too old to tell.
+// fetchRuleOperators leaves them unknown if the node does not tell, as with CCF.
 func (f *Facts) fetchRuleOperators(ctx context.Context, c *client.Client) {
 	rule, _ := consortium.RuleInForce(ctx, c, "set_node_replacement")
 	operators, _ := rule["operators"].([]any)

@@ -19,7 +19,7 @@ const maxOverdueSeconds = 300
 
 func (f *Facts) fetchTime(ctx context.Context, c *client.Client) error {
 	err := c.GetJSON(ctx, "/node/time", &f.Time)
-	if client.NotThere(err) { // older nodes lack it
+	if client.NotThere(err) { // CCF's nodes lack it
 		return nil
 	}
 	return err

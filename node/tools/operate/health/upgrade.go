@@ -34,7 +34,7 @@ const EndTrialCommand = "concordat gov upgrade --end-trial --vote"
 // overdueAfter is how far the end of a trial may be from what this machine's clock expects.
 const overdueAfter = time.Hour
 
-// FetchUpgrade asks a node for the upgrade in force. Those of 0.3.0 and before respond with 404.
+// FetchUpgrade asks a node for the upgrade in force. CCF's nodes respond with 404.
 func FetchUpgrade(ctx context.Context, c *client.Client) (u Upgrade, err error) {
 	err = c.GetJSON(ctx, nodeapi.UpgradePath, &u)
 	return u, err

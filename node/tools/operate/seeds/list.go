@@ -72,7 +72,7 @@ func fetchVacantURLs(ctx context.Context, node *client.Client) (urls []string) {
 			Addresses []string `json:"rpc_addresses"`
 		}
 	}
-	_ = node.GetJSON(ctx, "/node/network/vacant_seats", &response) // older releases have no seats
+	_ = node.GetJSON(ctx, "/node/network/vacant_seats", &response) // CCF has no seats
 	for _, seat := range response.Seats {
 		for _, address := range seat.Addresses {
 			urls = append(urls, "https://"+address)

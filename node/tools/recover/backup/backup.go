@@ -105,7 +105,7 @@ type Source interface {
 	// LastSeqno returns the last seqno that can be fetched, 0 if unknown.
 	LastSeqno(ctx context.Context) ledger.Seqno
 	// EndChunk ends the chunk that still grows if the source allows that, and returns once it is
-	// committed. Earlier releases and archives use only the chunks of a backup.
+	// committed. Archives use only the chunks of a backup.
 	EndChunk(ctx context.Context)
 	// TailAfter describes what the service signed after a transaction.
 	TailAfter(ctx context.Context, after ledger.Seqno) (Tail, error)

@@ -55,7 +55,7 @@ func (r *Remote) Resume(ctx context.Context, t *Transfer, from ledger.Seqno,
 }
 
 // FirstEntry is Entries for a caller that needs only the first. Nodes then send no others, unless
-// they are too old for that.
+// they run CCF.
 func (r *Remote) FirstEntry(ctx context.Context, seqno ledger.Seqno, maxEntry int) ([]byte, error) {
 	if !r.filesOnly.Load() {
 		entry, err := r.fetchInParts(ctx, &Transfer{seqno: seqno}, maxEntry)

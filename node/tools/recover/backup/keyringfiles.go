@@ -125,8 +125,8 @@ func (f keyringFolder) state() (s KeyringState) {
 		if !f.record.Owns(file.name) {
 			s.Foreign = append(s.Foreign, file.name)
 		}
-		// Records of 0.5.0 do not name the keyrings that they replace, but the service knows their
-		// eras.
+		// Records that 0.5.0 stored do not name the keyrings that they replace, but the service
+		// knows their eras.
 		if f.record.Owns(file.name) || file.name.Era < f.record.Era {
 			s.Retained = append(s.Retained, file.name)
 		}

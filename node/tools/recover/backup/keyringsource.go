@@ -25,7 +25,7 @@ type KeyringSource interface {
 	FetchKeyring(ctx context.Context, name keyring.Name, size int64) ([]byte, error)
 }
 
-// KeyringFiles implements KeyringSource. A node of an older release has none.
+// KeyringFiles implements KeyringSource. A node of CCF has none.
 func (r *Remote) KeyringFiles(ctx context.Context) (map[keyring.Name]int64, error) {
 	const path = "/node/keyring_files"
 	var listing struct{ Files map[keyring.Name]int64 }

@@ -36,7 +36,7 @@ type backupManifest struct {
 	// ChunkBytes is the size of all chunks up to Point, 0 if an earlier release copied some.
 	ChunkBytes int64 `json:"chunk_bytes,omitempty"`
 	snapshotState
-	// Tail is where the tail ended. Earlier releases ignore it, and their runs drop it.
+	// Tail is where the tail ended. A manifest that an earlier release stored may lack it.
 	Tail tailMark `json:"tail,omitzero"`
 	// Keyring is nil after a run of an earlier release, which does not look for the record.
 	Keyring *keyringMark `json:"keyring,omitempty"`

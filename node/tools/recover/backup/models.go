@@ -32,7 +32,7 @@ func (f *Folders) Models(ctx context.Context) (list []Object, err error) {
 	return list, nil
 }
 
-// Models implements Source. A node of an older release has none.
+// Models implements Source. A node of CCF has none.
 func (r *Remote) Models(ctx context.Context) (list []Object, err error) {
 	var listing struct{ Files map[string]int64 }
 	a, err := r.Client.Do(ctx, http.MethodGet, modelRoute.path, nil, nil)

@@ -348,5 +348,5 @@ func (r *Remote) Report(ctx context.Context, last, snapshot ledger.Seqno) {
 	ctx, stop := context.WithTimeout(ctx, reportTimeout)
 	defer stop()
 	path := fmt.Sprintf("/node/backup:report?snapshot=%d&last=%d", snapshot, last)
-	_, _ = r.Client.Do(ctx, http.MethodPost, path, nil, nil) // earlier releases lack the route
+	_, _ = r.Client.Do(ctx, http.MethodPost, path, nil, nil) // CCF lacks the route
 }

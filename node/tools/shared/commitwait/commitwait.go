@@ -25,7 +25,7 @@ const (
 	// heardWithin is how lately the primary must have heard of a node that counts as running.
 	heardWithin = 3 * time.Second
 	// transferTimeout bounds the time in which the nodes run and the commit point stands still.
-	// Nodes up to 0.4.0 do not tell a large entry on a thin link from disks that are stuck.
+	// CCF's nodes do not tell a large entry on a thin link from disks that are stuck.
 	transferTimeout = 10 * time.Minute
 )
 
