@@ -17,7 +17,7 @@ import (
 // maxCPURatio bounds the CPU time of a transaction, compared with before.
 const maxCPURatio = 1.10
 
-// Scripts pay for the confinement of their engine. The handlers are always compared with
+// Scripts have limits of their own. The handlers are always compared with the default engine of
 // baseVersion, and their geometric mean has the limit.
 const (
 	maxShortCallRatio     = 1.2

@@ -26,13 +26,12 @@ func newCostRatio(name string) *costRatio {
 	return &costRatio{comparison: comparison{benchRow: benchRow{name: name}}}
 }
 
-// baseVersion is the fixed yardstick for costs that have no other. It is the last release whose
-// JavaScript engine was not confined.
-const baseVersion = "0.4.0"
+// baseVersion names the yardstick for costs that have no other.
+const baseVersion = "the previous release"
 
 // buildBaseVersion returns this program as it was in baseVersion.
 func buildBaseVersion() (string, error) {
-	return revision.Build(".", revision.Fourth, "./tests/bench")
+	return revision.Build(".", revision.Newest().Commit, "./tests/bench")
 }
 
 // sectionRun says what to measure, and for how long.

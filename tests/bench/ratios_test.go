@@ -45,14 +45,15 @@ func TestEveryRatioIsMeasured(t *testing.T) {
 		fixture.Equal(t, len(g.ratios), 1, g.name)
 		names = append(names, g.name)
 	}
+	const base = " ÷ the previous release"
 	fixture.SlicesEqual(t, names, []string{
-		"handlers: json ÷ 0.4.0", "handlers: zod ÷ 0.4.0", "handlers: sort ÷ 0.4.0",
-		"handlers: regex ÷ 0.4.0", "handlers: decimal ÷ 0.4.0", "handlers: bigint ÷ 0.4.0",
-		"handlers: sha ÷ 0.4.0", "handlers: proto ÷ 0.4.0", "handlers: geometric mean ÷ 0.4.0",
+		"handlers: json" + base, "handlers: zod" + base, "handlers: sort" + base,
+		"handlers: regex" + base, "handlers: decimal" + base, "handlers: bigint" + base,
+		"handlers: sha" + base, "handlers: proto" + base, "handlers: geometric mean" + base,
 		"page of 20 ÷ one row: JavaScript at 100 rows", "page of 20 ÷ one row: Go at 100 rows",
 		"page of 20 ÷ one row: JavaScript at 1,100 rows", "page of 20 ÷ one row: Go at 1,100 rows",
 		"hot key ÷ own keys: short handler", "hot key ÷ own keys: 3 ms handler",
-		"history: ranges of 20 ÷ 0.4.0", "history: one range of 200 ÷ 0.4.0 in ranges of 20",
+		"history: ranges of 20" + base, "history: one range of 200" + base + " in ranges of 20",
 		"provable write ÷ write with a receipt: JavaScript",
 		"provable write ÷ write with a receipt: Go",
 		"org_cert ÷ user_cert: JavaScript", "org_cert ÷ user_cert: Go",

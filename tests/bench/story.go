@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -25,7 +24,7 @@ import (
 const (
 	invoiceSample    = "js-apps/invoices"
 	storyConnections = 64
-	pledgeBytes      = 192 // of a row of 0.6.0's sample, which etcd stores too
+	pledgeBytes      = 192 // of the value that etcd stores for an invoice
 )
 
 // The rows of the section story. The README's plot shows the first two.
@@ -35,11 +34,9 @@ const (
 	storyP256Row     = "with P-256, on loopback"
 	storyPausedRow   = "followers paused, on loopback"
 	storyCostRow     = "one invoice"
-	storyFixedRow    = "0.6.0's sample on these programs"
-	storyBeforeRow   = "0.6.0's sample on those of 0.6.0"
-	storyGainRow     = "0.6.0's sample: these programs ÷ those of 0.6.0"
-	storyReleaseRow  = "0.5.0's sample: these nodes ÷ those of 0.5.0"
-	storyHotKeyRow   = "0.5.0's sample: own keys ÷ one hot key"
+	storyFixedRow    = "the previous release's sample on these programs"
+	storyBeforeRow   = "the previous release's sample on its own programs"
+	storyGainRow     = "the previous release's sample: these programs ÷ its own"
 )
 
 // storyRow measures the cells of a row.
@@ -67,12 +64,9 @@ func (r sectionRun) printStory(w io.Writer) error {
 				return r.measureInvoiceCost(r.program, invoiceSample)
 			}},
 			storyRow{storyFixedRow, func() ([]any, error) { return r.measureFixedCost(r.program) }},
-			storyRow{storyBeforeRow, r.measureCostOfSixth}),
+			storyRow{storyBeforeRow, r.measureCostOfRelease}),
 		r.printStoryRows(w, []string{"three banks", "a second", "÷ a second", "ratio"},
-			storyRow{storyGainRow, r.compareWithSixth}),
-		r.printStoryRows(w, []string{"one bank at the primary", "a second", "÷ a second", "ratio"},
-			storyRow{storyReleaseRow, r.compareWithRelease},
-			storyRow{storyHotKeyRow, r.compareOwnKeys}))
+			storyRow{storyGainRow, r.compareWithRelease}))
 }
 
 // printStoryRows prints a table of the selected rows. It goes on after one that fails.
@@ -211,15 +205,16 @@ func (r sectionRun) measureInvoiceCost(program, app string) (cells []any, err er
 	return cells, err
 }
 
-// withSampleOf calls f with a folder that has the invoice sample of a release. That is a fixed
-// workload, whatever becomes of the sample.
-func withSampleOf(commit string, f func(dir string) error) error {
+// withReleasedSample calls f with a folder that has the invoice sample of the previous release,
+// which both versions can run.
+func withReleasedSample(f func(dir string) error) error {
+	commit := revision.Newest().Commit
 	dir, err := os.MkdirTemp("", "concordat-sample-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	archive, err := exec.Command("git", "archive", commit+":"+invoiceSample, "app.json", "src").Output()
+	archive, err := exec.Command("git", "archive", commit+":"+invoiceSample).Output()
 	if err != nil {
 		return fmt.Errorf("the sample of %.8s needs a clone with its whole history: %w", commit, err)
 	}
@@ -232,28 +227,28 @@ func withSampleOf(commit string, f func(dir string) error) error {
 }
 
 func (r sectionRun) measureFixedCost(program string) (cells []any, err error) {
-	err = withSampleOf(revision.Sixth, func(app string) (err error) {
+	err = withReleasedSample(func(app string) (err error) {
 		cells, err = r.measureInvoiceCost(program, app)
 		return err
 	})
 	return cells, err
 }
 
-func (r sectionRun) measureCostOfSixth() ([]any, error) {
-	released, err := revision.Build(".", revision.Sixth, "./node/cmd/concordat")
+func (r sectionRun) measureCostOfRelease() ([]any, error) {
+	released, err := revision.Build(".", revision.Newest().Commit, "./node/cmd/concordat")
 	if err != nil {
 		return nil, err
 	}
 	return r.measureFixedCost(released)
 }
 
-// compareWithSixth runs two whole services, each with the nodes and followers of one version.
-func (r sectionRun) compareWithSixth() (cells []any, err error) {
-	released, err := revision.Build(".", revision.Sixth, "./node/cmd/concordat")
+// compareWithRelease runs two whole services, each with the nodes and followers of one version.
+func (r sectionRun) compareWithRelease() (cells []any, err error) {
+	released, err := revision.Build(".", revision.Newest().Commit, "./node/cmd/concordat")
 	if err != nil {
 		return nil, err
 	}
-	err = withSampleOf(revision.Sixth, func(app string) error {
+	err = withReleasedSample(func(app string) error {
 		with := func(program string, f func(*sites.Service) error) error {
 			return withFounded(sites.Options{Program: program, App: app, Loopback: true}, f)
 		}
@@ -263,56 +258,6 @@ func (r sectionRun) compareWithSixth() (cells []any, err error) {
 				return err
 			})
 		})
-	})
-	return cells, err
-}
-
-// withReleasedSample calls f with the primary of a new service that runs the invoice sample of
-// 0.5.0. counter is the expression for the key under which it counts an invoice.
-func withReleasedSample(program, counter string, f func(primary *sites.Org) error) error {
-	return withSampleOf(revision.Fifth, func(dir string) error {
-		file := filepath.Join(dir, "src", "invoices.js")
-		text, err := os.ReadFile(file)
-		if err != nil {
-			return err
-		}
-		text = bytes.Replace(text, []byte("countFinanced(bank);"), []byte("countFinanced("+counter+");"), 1)
-		if err := os.WriteFile(file, text, 0o644); err != nil {
-			return err
-		}
-		o := sites.Options{Program: program, App: dir, Loopback: true}
-		return withoutFollowers(o, func(s *sites.Service) error {
-			primary, _, err := s.Roles()
-			if err != nil {
-				return err
-			}
-			return f(primary)
-		})
-	})
-}
-
-func (r sectionRun) compareWithRelease() (cells []any, err error) {
-	released, err := revision.Build(".", revision.Fifth, "./node/cmd/concordat")
-	if err != nil {
-		return nil, err
-	}
-	err = withReleasedSample(r.program, "bank", func(ours *sites.Org) error {
-		return withReleasedSample(released, "bank", func(theirs *sites.Org) (err error) {
-			cells, err = r.compareRates(financier(ours, sites.Dave, financeRequest),
-				financier(theirs, sites.Dave, financeRequest))
-			return err
-		})
-	})
-	return cells, err
-}
-
-// compareOwnKeys counts invoices by seller. Each connection has a seller of its own, or all have
-// one.
-func (r sectionRun) compareOwnKeys() (cells []any, err error) {
-	err = withReleasedSample(r.program, "request.params.seller", func(primary *sites.Org) (err error) {
-		cells, err = r.compareRates(financier(primary, sites.Dave, financeRequest),
-			financier(primary, sites.Dave, func(int) []byte { return financeRequest(0) }))
-		return err
 	})
 	return cells, err
 }

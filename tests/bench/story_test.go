@@ -13,15 +13,14 @@ import (
 	"concordat/tests/wan/wantest"
 )
 
-// These rows need neither etcd nor an earlier release. Each of their responses must have a receipt.
+// These rows need neither etcd nor an earlier program. Each of their responses must have a receipt.
 func TestTheStoryIsMeasured(t *testing.T) {
 	needNodes(t)
 	r := tinyRun()
-	r.small, r.length, r.only = true, time.Second, storyCostRow+","+storyFixedRow+","+storyHotKeyRow
+	r.small, r.length, r.only = true, time.Second, storyCostRow+","+storyFixedRow
 	r.program = engine.Build(t, "./node/cmd/concordat")
 	var tables strings.Builder
 	wantest.Check(t, r.printStory(&tables))
-	fixture.Contains(t, tables.String(), "| "+storyHotKeyRow)
 	for _, row := range []string{storyCostRow, storyFixedRow} {
 		used := fixture.Must(page.Figure(tables.String(), row, "a follower, µs CPU"))(t)
 		fixture.Equal(t, used > 0, true, row)
