@@ -13,10 +13,14 @@ func readReadme(t *testing.T) manual.Page {
 	return manual.Page{Text: string(fixture.File(t, fixture.Root(t), "README.md"))}
 }
 
-// The lines with make would build the program and run these tests, so make only plans them.
 func TestReadme(t *testing.T) {
 	t.Parallel()
-	page := readReadme(t).Replace("\nmake ", "\nmake --dry-run -C '"+fixture.Root(t)+"' ")
+	runReadme(t, readReadme(t))
+}
+
+// runReadme has make only plan its lines, which would build the program and run these tests.
+func runReadme(t *testing.T, page manual.Page) {
+	page = page.Replace("\nmake ", "\nmake --dry-run -C '"+fixture.Root(t)+"' ")
 	output := runPage(t, fakeCheckout(t), page.Between("", "stop dev"))
 	expectInOrder(t, output, "concordat dev", "tests/run/stages", "proof.json is valid")
 }

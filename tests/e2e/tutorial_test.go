@@ -16,7 +16,10 @@ concordat receipt verify forged.json --service-cert service_cert.pem` +
 
 func TestTutorial(t *testing.T) {
 	t.Parallel()
-	page := manual.Read(t, "TUTORIAL.md")
+	runTutorial(t, manual.Read(t, "TUTORIAL.md"))
+}
+
+func runTutorial(t *testing.T, page manual.Page) {
 	// The reader's profiles name the nodes, and the variable would override them.
 	page.Text = "<!-- test: unset CONCORDAT_URL -->\n" + page.Text + forgedReceipt
 	runPage(t, fakeCheckout(t), page)

@@ -16,6 +16,7 @@ package manual
 
 import (
 	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -23,6 +24,7 @@ import (
 	"testing"
 
 	"concordat/tests/fixture"
+	"concordat/tests/revision"
 )
 
 // Page is a page of the manual, or a section of one.
@@ -34,11 +36,11 @@ func Read(t testing.TB, name string) Page {
 	return Page{string(fixture.File(t, filepath.Join(fixture.Root(t), "docs", name)))}
 }
 
-// ReadReleased returns a page of docs as a commit has it.
-func ReadReleased(t testing.TB, commit, name string) Page {
+// ReadReleased returns a page as the previous release has it. Its name is relative to docs.
+func ReadReleased(t testing.TB, name string) Page {
 	t.Helper()
 	show := exec.CommandContext(t.Context(), "git", "-C", fixture.Root(t), "show",
-		commit+":docs/"+name)
+		revision.Newest().Commit+":"+path.Join("docs", name))
 	return Page{string(fixture.Must(show.Output())(t))}
 }
 

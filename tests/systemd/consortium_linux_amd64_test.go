@@ -11,7 +11,6 @@ import (
 
 	"concordat/tests/fixture"
 	"concordat/tests/manual"
-	"concordat/tests/revision"
 )
 
 // The units of a server's organisation, in lines for that server.
@@ -112,7 +111,7 @@ func (c *consortium) awaitHealth() {
 func ownLines(step manual.Step) string { return strings.ReplaceAll(step.Script, "alice", "$name") }
 
 // moveToUnits moves one organisation after the other from `concordat up` to the units. Carol does
-// it by hand, as the manual of 0.6.0 has it.
+// it by hand.
 func (c *consortium) moveToUnits() {
 	for _, s := range c.servers {
 		c.awaitHealth()
@@ -161,15 +160,26 @@ func (s *server) checkBackup() {
 		concordat backup verify /mnt/backup`)
 }
 
+// installByHand copies the folders to the units without an export. Servers that were set up before
+// 0.7.0 have their files so, and must go on working.
 func (s *server) installByHand() {
-	blocks := manual.ReadReleased(s.t, revision.Sixth, "DEPLOY.md").
-		Section(s.t, "## Run under systemd").Steps()
 	s.run("chown -R nobody: .") // as if an ordinary user had founded the service
-	s.run(ownLines(blocks[0]))
-	s.run(ownLines(blocks[1]))
-	s.exports, _, _ = strings.Cut(ownLines(blocks[2]), "\n")
+	s.run(`install -D -m 644 node/config.json /etc/concordat/$name.json
+		install -d /var/lib/concordat/$name
+		cp -r node /var/lib/concordat/$name
+		chown -R concordat: /var/lib/concordat/$name
+		systemctl enable --now concordat@$name`)
+	s.run(`install -d -m 700 /var/lib/concordat-follow/$name
+		tar -c --exclude=./node --exclude='member*_privk.pem' . | tar -x -C /var/lib/concordat-follow/$name
+		chown -R concordat-follow: /var/lib/concordat-follow/$name
+		systemctl enable --now concordat-follow@$name`)
+	s.exports = "export CONCORDAT_MEMORY=/var/lib/concordat-follow/$name/follower"
 	s.awaitLog(nodeUnit, joinedLine)
-	s.await(ownLines(blocks[2]))
+	s.await(s.exports + `
+		chown -R root: .
+		rm -rf node/keyring follower/keyring
+		concordat status
+		concordat follow status`)
 }
 
 // adoptExports takes Carol's server from the set-up by hand to exports, with a change of hers.

@@ -16,7 +16,6 @@ import (
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/manual"
-	"concordat/tests/revision"
 )
 
 func TestMain(m *testing.M) { standin.Main(m) }
@@ -117,20 +116,20 @@ func checkFolders(t *testing.T, e *sandbox.Enclave) {
 	all.Wait()
 }
 
-// checkFolder moves a node's folder to a server by the lines of 0.6.0's manual, and starts it
-// there. It does what the unit says, below a root of its own; tests/systemd runs the unit itself.
+// checkFolder moves a node's folder to a server by hand, and starts it there. It does what the
+// unit says, below a root of its own; tests/systemd runs the unit itself.
 func checkFolder(t *testing.T, e *sandbox.Enclave, l layout) {
 	alice := foundAlone(t, e)
 	root := t.TempDir()
 	moved := []string{
 		"/opt/ego/bin/", "", "/usr/bin/", "", "/opt/", root + "/opt/", "/var/", root + "/var/",
-		"%i", "alice", "bin/enclave-small", filepath.Dir(e.Program),
+		"%i", "alice",
 	}
 	shell := manual.NewShell(t, alice.Dir)
-	shell.Exec("(:\n" + l.prepare + ")\n" +
-		`chown() { test -d "$3"; }; systemctl() { test "$3" = concordat-sgx@alice; }`)
-	recipe := manual.ReadReleased(t, revision.Sixth, "ENCLAVES.md")
-	shell.Run(recipe.Section(t, "### Run on SGX hardware").Replace(moved...))
+	shell.Exec("(:\n" + l.prepare + ")")
+	shell.Exec(fmt.Sprintf(`install -D %[1]q/concordat-enclave %[2]q/opt/concordat/concordat-enclave
+		install -d %[2]q/var/lib/concordat/alice
+		cp -r node %[2]q/var/lib/concordat/alice`, filepath.Dir(e.Program), root))
 	fixture.Check(t, os.RemoveAll(alice.Path("node")))
 
 	unit := fixture.File(t, fixture.Root(t), "node", "deploy", "package", "concordat-sgx@.service")
