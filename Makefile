@@ -36,7 +36,7 @@ QUICK      := program --beside e2e-quick unit-quick --wait
 CHECKS     := needs-checks --background lint unit-long manuals race-quick --wait
 
 # CI runs these stages for every commit, after those two targets. robustness mostly waits, so the
-# earlier releases that the other two need are built beside it. e2e is the longest and comes last,
+# previous release that the other two need is built beside it. e2e is the longest and comes last,
 # because CI may have to stop it on a slow machine: at STOP_AT, in Unix time.
 BEFORE_E2E := needs --background releases robustness --wait slow
 GATE       := $(BEFORE_E2E) e2e
@@ -165,10 +165,10 @@ e2e-quick: need-go ## the README and the tutorial line by line, and a failover
 manuals: needs-checks ## the other pages of the manual, line by line
 	@GO=$(GO) bash tests/run/tagged-tests $$(bash tests/run/test-packages e2e-quick)
 
-slow: needs ## what the tag integration adds to unit-quick and unit-long: earlier releases, other targets, further tools, sweeps of limits
+slow: needs ## what the tag integration adds to unit-quick and unit-long: the previous release, other targets, further tools, sweeps of limits
 	@GO=$(GO) bash tests/run/tagged-tests $$(bash tests/run/test-packages unit-long) $$(bash tests/run/test-packages unit-quick)
 
-releases: need-go ## the programs of earlier releases build, for the tests that run them
+releases: need-go ## the program of the previous release builds, for the tests that run it
 	@$(GOTEST) -count=1 -timeout 1h ./tests/revision
 
 e2e: need-go ## the other end-to-end tests, and those of the tests' own tools

@@ -27,10 +27,10 @@ func CheckEngines(t testing.TB, nodes *testcluster.Cluster) {
 }
 
 // CheckEngine fails if a node reports the plain JavaScript engine in a stage that tests a confined
-// one. Nodes before 0.5.0 have no report.
+// one.
 func CheckEngine(ctx context.Context, c *client.Client) error {
 	response, err := c.Do(ctx, http.MethodGet, "/node/health", nil, nil)
-	if err != nil || response.Status == http.StatusNotFound {
+	if err != nil {
 		return err
 	}
 	var report struct {

@@ -28,6 +28,7 @@ import (
 	"concordat/tests/fixture/engine"
 	"concordat/tests/fixture/quickkeys"
 	"concordat/tests/fixture/watchdog"
+	"concordat/tests/revision"
 )
 
 // asProductEnv is the variable that makes a test's executable run as the product.
@@ -75,6 +76,14 @@ func Binary(t testing.TB) string {
 	path, err := os.Executable()
 	fixture.Check(t, err)
 	return path
+}
+
+// ReleasedBinary returns the program of the previous release, which is the oldest that today's
+// code works beside.
+func ReleasedBinary(t testing.TB) string {
+	t.Helper()
+	commit := revision.Newest().Commit
+	return fixture.Must(revision.Build(fixture.Root(t), commit, "./node/cmd/concordat"))(t)
 }
 
 // Command returns a command of the product that can be started. It ends with the test at the

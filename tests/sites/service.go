@@ -1,9 +1,9 @@
 // Package sites founds a service whose three organisations are joined by slow links, and measures
 // it. tests/e2e/sites guards the bytes that cross the links, and tests/bench has the times.
 //
-// The service is made by the commands of docs/DEPLOY.md, with any release of the program since
-// 0.4.0. Each site has a node and a follower, and clients stand at the site of the node that they
-// call.
+// The service is made by the commands of docs/DEPLOY.md, with today's program or that of the
+// previous release. Each site has a node and a follower, and clients stand at the site of the node
+// that they call.
 package sites
 
 import (

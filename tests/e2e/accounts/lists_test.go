@@ -13,10 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
-	"concordat/tests/revision"
 	"concordat/tests/service"
 )
 
@@ -90,41 +88,4 @@ func TestAFullListFits(t *testing.T) {
 	for _, n := range s.Nodes() {
 		s.Kill(n) // a primary that stops would wait for a whole election timeout
 	}
-}
-
-// A node of 0.5.0 founds the service, and a new one takes over.
-func TestWhatAReleasedNodeVotedInStays(t *testing.T) {
-	released := fixture.Must(revision.Build(fixture.Root(t), revision.Fifth, "./node/cmd/concordat"))(t)
-	s := service.Start(t, service.Options{
-		Nodes: 1, App: service.WriteApp(t, orgMetadata, orgModule), Bare: true,
-		Binary: released, JoinerBinary: service.Binary(t),
-	})
-	old, north := s.Leader(), newBank(s, "north")
-	account, lost := north.newWorkload("pay").fetchAccount(old.URL), pki.Client(s, "a", north.issuer)
-	earlier := north.signList(x509.RevocationListEntry{SerialNumber: big.NewInt(1)})
-	expire := func(l *x509.RevocationList) { l.NextUpdate = time.Unix(1, 0) }
-	expired := north.issuer.SignListWith(s, expire,
-		x509.RevocationListEntry{SerialNumber: lost.Cert.SerialNumber})
-	sendList(s, old.URL, "north", append(expired, north.issuer.PEM...)).Must(200)
-
-	pass(s, "add_virtual_host_data", service.Args{
-		"host_data": fmt.Sprintf("%x", sha256.Sum256(fixture.File(t, service.Binary(t)))),
-	})
-	next := s.AddPending()
-	s.Pass(sandbox.ReplacementActions(next.ID, old.ID, time.Now())...)
-	fixture.Check(t, s.WaitPartOfNetwork(t.Context(), next))
-	service.Wait(t, "the old node's retirement", func() bool {
-		var removable struct{ Nodes []struct{} }
-		s.Get(next, "/node/network/removable_nodes", &removable)
-		return len(removable.Nodes) == 1
-	})
-	s.Kill(old)
-
-	pass(s, "set_organisation_authority", service.Args{"name": "north", "certs": string(north.root.PEM)})
-	fixture.Equal(t, north.newWorkload("pay").fetchAccount(next.URL), account)
-	north.connect(lost).post(next.URL+"/js/org/pay", "[]").Must(401).Contains("is revoked")
-	sendList(s, next.URL, "north", earlier).Refused(400, "InvalidInput", "superseded")
-	south := newBank(s, "south")
-	fixture.Equal(t, south.newWorkload("pay").fetchAccount(next.URL) !=
-		south.newWorkload("canteen").fetchAccount(next.URL), true)
 }

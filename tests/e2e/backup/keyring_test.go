@@ -16,7 +16,6 @@ import (
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/manual"
-	"concordat/tests/revision"
 	"concordat/tests/service"
 )
 
@@ -102,7 +101,7 @@ func TestCopiesOfTheKeyring(t *testing.T) {
 	bucket.mustRun(t, "run", cert, signed...)
 	s.checkStrangers(first)
 	firstFile := fixture.File(t, folder, "keyring", first.String())
-	s.runFourthRelease(folder, from)
+	s.runPreviousRelease(folder, from)
 	s.awaitOnly(folder, first)
 
 	// Alice has declared a copy, and Carol's node stops with its file.
@@ -191,9 +190,9 @@ func (s keyringService) reportWithOfflineKey(o *orgs.Org) {
 		Exits(0).Prints("reported 1 file of the keyring")
 }
 
-// runFourthRelease has 0.4.0 continue and verify a backup with a keyring.
-func (s keyringService) runFourthRelease(folder string, from []string) {
-	released := fixture.Must(revision.Build(fixture.Root(s), revision.Fourth, "./node/cmd/concordat"))(s)
+// runPreviousRelease has that release continue and verify a backup with a keyring.
+func (s keyringService) runPreviousRelease(folder string, from []string) {
+	released := service.ReleasedBinary(s)
 	for _, args := range [][]string{append([]string{"run"}, from...), {"verify"}} {
 		args = append(args, folder, "--service-cert", s.orgs[0].Path("node/service_cert.pem"))
 		out, err := exec.CommandContext(s.Context(), released,

@@ -15,7 +15,6 @@ import (
 	"concordat/node/client"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
-	"concordat/tests/revision"
 	"concordat/tests/service"
 )
 
@@ -52,7 +51,7 @@ func waitForKeyring(t testing.TB, c *client.Client) {
 
 func TestNoFileAndNoKeyBringsAnErasedValueBack(t *testing.T) {
 	const annsNote, bensNote = "the note on Ann", "the note on Ben"
-	released := fixture.Must(revision.Build(fixture.Root(t), revision.Fourth, "./node/cmd/concordat"))(t)
+	released := service.ReleasedBinary(t)
 	list := orgs.Found(t)
 	alice, c := list[0], list[0].Client()
 	vote := func(action string) {
@@ -104,8 +103,7 @@ func TestNoFileAndNoKeyBringsAnErasedValueBack(t *testing.T) {
 		auditor.Run("concordat receipt verify ann.json --service-cert ca_cert.pem").Exits(0)
 		auditor.Run("concordat ledger verify node/ledger --service-cert ca_cert.pem --receipt ann.json").Exits(0)
 		for line := range strings.Lines(auditor.Run(audit).Exits(0).Prints("discrepancies: 0").Out) {
-			// 0.4.0 does not know the tables of the followers' keys, which each founding writes.
-			if strings.Contains(line, "remark:") && !strings.Contains(line, "follower_keys") {
+			if strings.Contains(line, "remark:") {
 				t.Errorf("%s: %s", auditor.Program, line)
 			}
 		}

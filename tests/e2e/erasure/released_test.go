@@ -10,60 +10,17 @@ import (
 
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
-	"concordat/tests/revision"
 	"concordat/tests/service"
 )
 
-// 0.5.0 writes a ledger, a snapshot, sealed values, a keyring, a proof, a follower's folder and a
-// backup with a tail. This version verifies them, and recovers the service from them.
-func TestWhatTheFifthReleaseStoredOpens(t *testing.T) {
-	const note = "the note on Ben"
-	alice := orgs.New(t, "alice")[0]
-	alice.Program = fixture.Must(revision.Build(fixture.Root(t), revision.Fifth, "./node/cmd/concordat"))(t)
-	orgs.Found(t, orgs.By(alice), orgs.WithUp())
-	vote := func(action string) { alice.Run("concordat gov new " + action + " --vote").Exits(0) }
-	vote("set_erasure --grace 5m")
-	vote("set_js_app --app " + filepath.Join(fixture.Root(t), appDir))
-	c := alice.Client()
-	waitForKeyring(t, c)
-	fixture.Must(service.SendCommitted(t.Context(), c, "PUT", "/app/people/ann/notes/1", "gone"))(t)
-	vote("trigger_snapshot")
-	service.Wait(t, "the snapshot is committed", func() bool {
-		return len(fixture.Find(t, alice.Path("node/snapshots/*.committed"))) > 0
-	})
-	alice.Run("concordat call /app/people/ben/notes/2 --as member -X POST --receipt ben.json -d '" +
-		note + "'").Exits(0)
-	last := fixture.Must(service.SendCommitted(t.Context(), c, "DELETE", "/app/people/ann", ""))(t)
-	alice.Run("concordat gov upgrade --vote " + service.Binary(t)).Exits(0)
-	alice.Run("concordat backup run backup").Exits(0)
-	alice.Node.Signal(os.Interrupt)
-	alice.Node.WaitExit()
-	fixture.Equal(t, len(fixture.File(t, alice.Path("backup/ledger.tail"))) > 0, true, "it has a tail")
-
-	alice.Program = ""
-	alice.Run("concordat receipt verify ben.json --service-cert ca_cert.pem").Exits(0)
-	alice.Run("concordat ledger verify node/ledger --service-cert ca_cert.pem --receipt ben.json").Exits(0)
-	alice.Run("concordat backup verify backup --at-least " + last.String()).Exits(0)
-	fixture.Check(t, os.RemoveAll(alice.Path("node")))
-	alice.Start("concordat recover start backup").WaitOutput("the public ledger is read")
-	alice.Run("concordat recover approve").Exits(0).Prints("the service is open")
-	fixture.Equal(t, fetchText(t, alice.Client(), "ben/notes/2", nil), note)
-	fixture.Equal(t, fetchText(t, alice.Client(), "ann/notes/1", nil), "erased")
-}
-
-// 0.6.0 adds hybrid keys and shares, padded entries, readers, keyring reports, and the instruction
-// to recover. This version obeys that instruction, and finds all the rest in the recovered service.
-func TestWhatLaterReleasesStoredOpens(t *testing.T) {
-	for _, release := range revision.Since("0.6.0") {
-		t.Run(release.Version, func(t *testing.T) { openWhatAReleaseStored(t, release.Commit) })
-	}
-}
-
-func openWhatAReleaseStored(t *testing.T, release string) {
+// The previous release stores hybrid keys and shares, padded entries, readers, keyring reports, and
+// the instruction to recover. This version obeys that instruction, and finds all the rest in the
+// recovered service.
+func TestWhatThePreviousReleaseStoredOpens(t *testing.T) {
 	const note = "the note on Ben"
 	list := orgs.New(t, "alice", "auditor")
 	alice, auditor := list[0], list[1]
-	alice.Program = fixture.Must(revision.Build(fixture.Root(t), release, "./node/cmd/concordat"))(t)
+	alice.Program = service.ReleasedBinary(t)
 	auditor.Program = alice.Program
 	alice.Run("concordat init member alice --post-quantum").Exits(0)
 	alice.Run("concordat init service alice.card --closed --address " + alice.Address).Exits(0)

@@ -19,7 +19,6 @@ import (
 	"concordat/ledger"
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
-	"concordat/tests/revision"
 	"concordat/tests/service"
 )
 
@@ -167,16 +166,6 @@ func TestFollowersSurviveKillsAndRekeys(t *testing.T) {
 			fixture.Equal(t, strings.Contains(o.log(), fault), false, fault)
 		}
 	}
-}
-
-// Nodes of the first release have only the routes of CCF.
-func TestNodesOfTheFirstRelease(t *testing.T) {
-	released := fixture.Must(revision.Build(fixture.Root(t), revision.First,
-		"./node/cmd/concordat"))(t)
-	s := service.Start(t, service.Options{
-		Binary: released, Nodes: 1, App: service.Register, Adjust: sandbox.ServeFiles,
-	})
-	checkFollowsSizes(t, s, 10, 30_000, 10, 900_000, 900_000, 10)
 }
 
 // An entry that is too large for one response comes in parts, from its file.

@@ -20,7 +20,6 @@ import (
 	"concordat/node/tools/operate/pods"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
-	"concordat/tests/revision"
 	"concordat/tests/service"
 )
 
@@ -193,18 +192,12 @@ func TestThreeOrganisationsInPods(t *testing.T) {
 	checkAllVolumesLost(t, all)
 }
 
-// A release exports the Secret. The pods run this version, and prepare their volumes from it.
-func TestPodsUseTheSecretOfARelease(t *testing.T) {
-	t.Parallel()
-	for _, release := range revision.Since("0.6.0") {
-		t.Run(release.Version, func(t *testing.T) { useSecretOf(t, release.Commit) })
-	}
-}
-
-func useSecretOf(t *testing.T, release string) {
+// The previous release exports the Secret. The pods run this version, and prepare their volumes
+// from it.
+func TestPodsUseTheSecretOfThePreviousRelease(t *testing.T) {
 	t.Parallel()
 	alice := orgs.New(t, "alice")[0]
-	alice.Program = fixture.Must(revision.Build(fixture.Root(t), release, "./node/cmd/concordat"))(t)
+	alice.Program = service.ReleasedBinary(t)
 	alice.Run("concordat init member alice").Exits(0)
 	alice.Run(foundLine(alice) + " --closed --host-data " +
 		fmt.Sprintf("%x", sha256.Sum256(fixture.File(t, service.Binary(t))))).Exits(0)

@@ -4,22 +4,20 @@ package models
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 
-	"concordat/governance/constitution"
 	"concordat/node/client"
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
-	"concordat/tests/revision"
 	"concordat/tests/service"
 )
 
@@ -197,37 +195,18 @@ func TestWrongFilesAndStrangersAreRefused(t *testing.T) {
 	}
 }
 
-// A service of the first release gets the new actions, and then two nodes of this version. Its old
-// node becomes a backup, which stores inferences and gives their receipts.
-func TestAServiceOfTheFirstReleaseGetsModels(t *testing.T) {
-	released := fixture.Must(revision.Build(fixture.Root(t), revision.First,
-		"./node/cmd/concordat"))(t)
-	rules := fixture.Must(exec.Command(released, "gov", "constitution").Output())(t)
+// A node of this version joins a primary of the previous release. Both store a model, and the older
+// one gives the receipts for the newer one's inferences.
+func TestModelsBesideThePreviousRelease(t *testing.T) {
 	s := service.Start(t, service.Options{
-		Nodes: 1, Binary: released, JoinerBinary: service.Binary(t),
-		Constitution: []string{string(rules), constitution.Virtual().Text},
+		Nodes: 1, Binary: service.ReleasedBinary(t), JoinerBinary: service.Binary(t),
 	})
-	m, old := newModel(t, "risk", "Gather", 1), s.Leader()
-	propose := commandAs(s, "member0", old, "model", "propose", m.path, "--licence", "MIT", "--anyone", "--vote")
-	expectExit(t, 1, "constitution --upgrade", propose...)
-	upgraded := mustOutput(t, commandAs(s, "", old, "gov", "constitution", "--upgrade")...)
-	s.Pass(service.Action{Name: "set_constitution", Args: service.Args{"constitution": string(upgraded)}})
-	expectExit(t, 0, "Accepted", propose...)
-	expectExit(t, 1, "upgrade", commandAs(s, "member0", old, "model", "upload", m.path)...)
-
-	var trust struct{ Actions []service.Action }
-	fixture.Decode(t, mustOutput(t, commandAs(s, "", old, "gov", "upgrade")...), &trust)
-	s.Pass(trust.Actions...)
-	n, _ := s.Join(), s.Join()
-	fixture.Check(t, s.Pause(old))
-	service.Wait(t, "a new node is the primary", func() bool {
-		var network struct {
-			Primary string `json:"primary_id"`
-		}
-		s.Get(n, "/node/network", &network)
-		return network.Primary != "" && network.Primary != old.ID
-	})
-	fixture.Check(t, s.Resume(old))
+	s.Pass(service.Action{Name: "add_virtual_host_data", Args: service.Args{
+		"host_data": fmt.Sprintf("%x", sha256.Sum256(fixture.File(t, service.Binary(t)))),
+	}})
+	m, old, n := newModel(t, "risk", "Gather", 1), s.Leader(), s.Join()
+	expectExit(t, 0, "Accepted",
+		commandAs(s, "member0", n, "model", "propose", m.path, "--licence", "MIT", "--anyone", "--vote")...)
 	expectExit(t, 0, "is ready", commandAs(s, "member0", n, "model", "upload", m.path)...)
 	m.expectInference(t, s.Client(n), "risk", 1)
 	list := fixture.Must(s.Client(n).Models(t.Context()))(t)

@@ -24,10 +24,8 @@ import (
 	"concordat/node/app"
 	"concordat/node/serve/endpoints/native"
 	"concordat/node/tools/audit/explorer"
-	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
-	"concordat/tests/revision"
 	"concordat/tests/robustness/testcluster"
 	"concordat/tests/service"
 )
@@ -267,49 +265,6 @@ func TestRecovery(t *testing.T) {
 	run(t, "receipt", "verify", again, "--service-cert", s.CertFile()).Exits(0)
 	run(t, "receipt", "verify", kept, "--service-cert", s.CertFile()).Exits(4)
 	run(t, "receipt", "verify", kept, "--service-cert", s.CertFile(), "--receipt", again).Exits(0)
-}
-
-// startMixed starts a primary and a pending node of two programs.
-func startMixed(t *testing.T, primary, joiner string) (*service.Service, *sandbox.Node) {
-	s := service.Start(t, service.Options{
-		Nodes: 1, Binary: primary, JoinerBinary: joiner, ElectionTimeout: electionTimeout,
-		App: service.WriteApp(t, metadata, module),
-	})
-	s.Pass(service.Action{Name: "add_virtual_host_data", Args: service.Args{
-		"host_data": fmt.Sprintf("%x", sha256.Sum256(fixture.File(t, joiner))),
-	}})
-	return s, s.AddPending()
-}
-
-func TestEarlierNodesRefuseWhatTheyCannotProve(t *testing.T) {
-	released := fixture.Must(revision.Build(fixture.Root(t), revision.Third, "./node/cmd/concordat"))(t)
-	t.Run("as the primary", func(t *testing.T) {
-		s, n := startMixed(t, released, service.Binary(t))
-		s.Pass(sandbox.ReplacementActions(n.ID, "", time.Now())...)
-		fixture.Check(t, s.WaitPartOfNetwork(t.Context(), n))
-		service.RetryUntil(t, "a forwarded write", func() error {
-			return fixture.Err(service.SendCommitted(t.Context(), s.As("user0", n), "POST",
-				"/notarise", strings.Repeat("x", sha256.Size)))
-		})
-		url := n.URL + "/js/1"
-		service.Send(t, s.HTTP("user0"), "POST", url, waitFor(answer.Wait), "Bob").
-			Refused(400, "InvalidHeaderValue", "proof")
-		r := service.Send(t, s.HTTP("user0"), "POST", url, waitFor("committed"), "Bob")
-		fixture.Equal(t, r.Text("yours").Header.Get(answer.Header), "")
-		for _, n := range s.Nodes() {
-			s.Kill(n) // a primary that is stopped would wait for a successor
-		}
-	})
-	t.Run("as a backup without a seat", func(t *testing.T) {
-		s, n := startMixed(t, service.Binary(t), released)
-		actions := sandbox.ReplacementActions(n.ID, "", time.Now())
-		c, text := s.Client(s.Leader()), fixture.Encode(t, service.Args{"actions": actions})
-		// Until then a vote takes the node for one of 0.4.0 (docs/spec/upgrade.md, Features).
-		service.Wait(t, "the primary has found out the node's release", func() bool {
-			return !fixture.Must(c.PreviewText(t.Context(), s.Member(0), text))(t).Applies
-		})
-		fixture.Fails(t, s.Cluster.Pass(t.Context(), actions...), "lacks provable")
-	})
 }
 
 func TestOptionsThatContradictAProof(t *testing.T) {

@@ -84,7 +84,7 @@ func (u *user) acceptChange(p *proxy, appFolder string) {
 
 func TestAnUpgradeAndANewAppWaitForANewPin(t *testing.T) {
 	app, newApp := writeApp(t, ""), writeApp(t, "// the second version")
-	s := startMixed(t, app, buildRelease(t), service.Binary(t))
+	s := startMixed(t, app, service.ReleasedBinary(t), service.Binary(t))
 	u, old := newUser(t, s), s.Leader()
 	u.run(0, "attest verify "+old.URL+" --app "+app+pinFlags)
 	p := u.startProxy("--url " + old.URL + pinFlags)

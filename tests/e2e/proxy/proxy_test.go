@@ -19,7 +19,6 @@ import (
 	"concordat/node/client"
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
-	"concordat/tests/revision"
 	"concordat/tests/service"
 )
 
@@ -125,10 +124,6 @@ func (p *proxy) awaitReadiness(status int) {
 
 const outcome, verified = "x-concordat-outcome", "x-concordat-verified"
 
-func buildRelease(t *testing.T) string {
-	return fixture.Must(revision.Build(fixture.Root(t), revision.Sixth, "./node/cmd/concordat"))(t)
-}
-
 // startMixed starts a node of one program, which admits nodes of another.
 func startMixed(t *testing.T, app, first, joiner string) *service.Service {
 	s := service.Start(t, service.Options{Nodes: 1, App: app, Binary: first, JoinerBinary: joiner})
@@ -140,7 +135,7 @@ func startMixed(t *testing.T, app, first, joiner string) *service.Service {
 
 // Each node takes a turn as the backup node that the proxy talks to, and as the primary behind it.
 func TestEachKindOfEndpointBesideTheLastRelease(t *testing.T) {
-	released, today := buildRelease(t), service.Binary(t)
+	released, today := service.ReleasedBinary(t), service.Binary(t)
 	for name, programs := range map[string][2]string{
 		"an older backup node": {today, released}, "an older primary": {released, today},
 	} {

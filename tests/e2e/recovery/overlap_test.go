@@ -13,7 +13,6 @@ import (
 	"concordat/node/client"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
-	"concordat/tests/revision"
 	"concordat/tests/service"
 )
 
@@ -189,8 +188,7 @@ func TestAnOverlapEndsByItself(t *testing.T) {
 }
 
 func TestTheReleasedProgramGetsThroughAnOverlap(t *testing.T) {
-	released := fixture.Must(revision.Build(fixture.Root(t), revision.Fourth,
-		"./node/cmd/concordat"))(t)
+	released := service.ReleasedBinary(t)
 	run := func(trusted string, args ...string) {
 		t.Helper()
 		args = append(args, "--service-cert", trusted)

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,7 +16,6 @@ import (
 	"concordat/node/client"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
-	"concordat/tests/revision"
 	"concordat/tests/service"
 )
 
@@ -116,12 +114,10 @@ func negotiatedGroup(t *testing.T, n *drill.Node) tls.CurveID {
 	return conn.ConnectionState().CurveID
 }
 
-func TestNoHostOrEarlierReleaseBreaksTheRule(t *testing.T) {
-	today := service.Binary(t)
-	earlier := fixture.Must(revision.Build(fixture.Root(t), revision.Fifth, "./node/cmd/concordat"))(t)
+func TestNoHostBreaksTheRule(t *testing.T) {
 	members := []*drill.Member{hybridMember(t, ""), hybridMember(t, "")}
 	members[1].Name = "member1"
-	s := drill.New(t, today, t.TempDir(), members)
+	s := drill.New(t, service.Binary(t), t.TempDir(), members)
 	s.Threshold, s.Adjust = 2, func(config map[string]any) {
 		for _, i := range service.Interfaces(config) {
 			i.(map[string]any)["hybrid_key_exchange"] = false
@@ -134,34 +130,12 @@ func TestNoHostOrEarlierReleaseBreaksTheRule(t *testing.T) {
 	fixture.Fails(t, s.TryPass(first, admission(drill.NewMembers(t, "Participant")[0])),
 		"must be a hybrid key")
 	s.WriteValues(first, 3)
-
-	s.Binary = earlier
-	joiner := s.Start(map[string]any{
-		"type": "Join", "service_certificate_file": s.CertFile(), "join": map[string]any{
-			"target_rpc_address": strings.TrimPrefix(fixture.Must(first.URL())(t), "https://"),
-		},
-	}, drill.NodeFiles{})
-	fixture.Contains(t, joiner.WaitFailure(), "only to hybrid keys")
 	s.KillAll()
 	opened, closed := newThief(t, s).attack()
 	if len(opened) > 0 || len(closed) == 0 {
 		t.Errorf("he opens %v, and not %v", opened, closed)
 	}
 
-	// 0.5.0 verifies the ledger and begins a recovery, but gets no share.
-	for _, command := range [][]string{{"verify"}, {"show", "--governance", "--replay"}} {
-		args := append([]string{"ledger"}, command...)
-		out, err := exec.Command(earlier,
-			append(args, first.Files().Ledger, "--service-cert", s.CertFile())...).CombinedOutput()
-		fixture.NoError(t, err, string(out))
-	}
-	old := s.Recover(first.Files())
-	s.VoteToOpen(old)
-	share := fixture.Must(members[0].Share(old))(t)
-	fixture.Fails(t, fixture.Err(members[0].Submit(old, share)), client.ErrNotPostQuantum)
-	s.Abort()
-
-	s.Binary = today
 	n := s.Recover(first.Files())
 	s.Reopen(n, members...)
 	s.CheckLatestValues(n)

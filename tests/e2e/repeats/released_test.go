@@ -17,7 +17,6 @@ import (
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/engine"
-	"concordat/tests/revision"
 	"concordat/tests/robustness/testcluster"
 	"concordat/tests/service"
 )
@@ -68,21 +67,21 @@ func (r *relay) expectReplays(n *sandbox.Node, names ...string) {
 	}
 }
 
-// startRelay founds a service on 0.6.0, and returns it with the programs of that and this version.
-func startRelay(t *testing.T) (r *relay, sixth, own string) {
-	sixth = fixture.Must(revision.Build(fixture.Root(t), revision.Sixth, "./node/cmd/concordat"))(t)
+// startRelay founds a service on the previous release, and returns it with the programs of that and
+// this version.
+func startRelay(t *testing.T) (r *relay, released, own string) {
+	released = service.ReleasedBinary(t)
 	own = engine.Build(t, "./node/cmd/concordat") // without the app in Go, which proves nothing
 	r = &relay{t: t, nextProgram: filepath.Join(t.TempDir(), "next"), first: map[string]*service.Reply{}}
 	r.Service = service.Start(t, service.Options{
 		Nodes: 1, Users: 1, App: service.WriteApp(t, provableMetadata, module),
-		Binary: sixth, JoinerBinary: r.nextProgram,
+		Binary: released, JoinerBinary: r.nextProgram,
 	})
-	return r, sixth, own
+	return r, released, own
 }
 
-// 0.6.0 cannot read the compact form of a stored response.
-func TestKeysOutlastAnUpgradeFromTheSixthReleaseAndTheWayBack(t *testing.T) {
-	r, sixth, own := startRelay(t)
+func TestKeysOutlastAnUpgradeAndTheWayBack(t *testing.T) {
+	r, released, own := startRelay(t)
 	hostData := fmt.Sprintf("%x", sha256.Sum256(fixture.File(t, own)))
 	r.write(r.Leader(), "before")
 	r.Pass(service.Action{Name: "add_virtual_host_data", Args: service.Args{"host_data": hostData}},
@@ -91,27 +90,13 @@ func TestKeysOutlastAnUpgradeFromTheSixthReleaseAndTheWayBack(t *testing.T) {
 	n := r.join(own)
 	r.write(n, "forwarded")
 	r.handOver(n)
-	r.write(n, "trial") // no seat runs 0.6.0, but it may come back
+	r.write(n, "trial") // no seat runs the previous release, but it may come back
 	r.expectReplays(n, "before", "forwarded", "trial")
 
-	n = r.join(sixth)
+	n = r.join(released)
 	r.handOver(n)
 	r.expectReplays(n, "before", "forwarded", "trial")
-
-	n = r.join(own)
-	r.handOver(n)
-	r.Pass(service.Action{Name: "remove_code_upgrade"}) // the code of 0.6.0 stays listed
-	r.write(n, "compact")
-	r.expectReplays(n, "before", "forwarded", "trial", "compact")
-
-	n = r.join(sixth)
-	r.expectReplays(n, "compact") // the primary reads the row
-	r.write(n, "beside")
-	r.handOver(n)
-	r.expectReplays(n, "before", "forwarded", "trial", "beside")
-	refused := r.send(n, "compact").Refused(409, "ResponseNotStored")
-	fixture.Equal(t, refused.TxID(), r.first["compact"].TxID())
-	post(t, r.HTTP("user0"), n.URL+"/js/compact").Text(count(2)) // no repeat has run
+	post(t, r.HTTP("user0"), n.URL+"/js/trial").Text(count(2)) // no repeat has run
 }
 
 // deployConfidential returns the action that gives the app this setting.
@@ -121,9 +106,8 @@ func deployConfidential(t *testing.T, setting string) service.Action {
 	return service.Action{Name: "set_js_app", Args: service.Args{"bundle": app}}
 }
 
-// 0.6.0 would take the setting for a malformed one, and pad to the default sizes.
-func TestAConfidentialAppGetsCompactRowsOnlyWithoutTheSixthRelease(t *testing.T) {
-	r, sixth, own := startRelay(t)
+func TestKeysOfAConfidentialAppOutlastAnUpgradeAndSmallerRows(t *testing.T) {
+	r, _, own := startRelay(t)
 	compact := deployConfidential(t, `{"entry_bytes": 2048, "stored_bytes": 1024}`)
 	hostData := fmt.Sprintf("%x", sha256.Sum256(fixture.File(t, own)))
 	r.Pass(service.Action{Name: "add_virtual_host_data", Args: service.Args{"host_data": hostData}},
@@ -132,26 +116,19 @@ func TestAConfidentialAppGetsCompactRowsOnlyWithoutTheSixthRelease(t *testing.T)
 	primary := r.join(own)
 	r.handOver(primary)
 
-	older := r.join(sixth)
-	fixture.Fails(t, r.Cluster.Pass(t.Context(), compact), "compact_responses")
-	r.write(older, "beside")
-	r.Pass(service.Action{Name: "remove_node", Args: service.Args{"node_id": older.ID}})
-	r.WaitLogLine(primary, "retirement complete", older.ID)
-	r.Kill(older)
-
 	r.Pass(compact)
 	n := r.join(own)
 	r.write(n, "after")
 	r.handOver(n)
-	r.expectReplays(n, "before", "beside", "after")
+	r.expectReplays(n, "before", "after")
 
 	private := map[ledger.Seqno]int{}
 	files := fixture.Must(chunk.OpenDir(testcluster.LedgerDir(primary)))(t)
-	fixture.Check(t, files.Walk(r.first["beside"].TxID().Seqno, func(item chunk.Item) error {
+	fixture.Check(t, files.Walk(r.first["before"].TxID().Seqno, func(item chunk.Item) error {
 		private[item.Seqno] = len(fixture.Must(ledger.ParseEntry(item.Raw))(t).Sealed)
 		return nil
 	}))
-	for name, want := range map[string]int{"beside": 4096, "after": 2048} {
+	for name, want := range map[string]int{"before": 4096, "after": 2048} {
 		fixture.Equal(t, private[r.first[name].TxID().Seqno], want, name)
 	}
 }

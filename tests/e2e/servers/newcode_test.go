@@ -12,7 +12,6 @@ import (
 
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
-	"concordat/tests/revision"
 	"concordat/tests/service"
 )
 
@@ -31,7 +30,7 @@ func TestABackupOfTheLastReleaseIsRecoveredWithThisProgram(t *testing.T) {
 	t.Parallel()
 	list := orgs.New(t, "alice", "bob", "carol")
 	alice, bob, carol := list[0], list[1], list[2]
-	released := fixture.Must(revision.Build(fixture.Root(t), revision.Sixth, "./node/cmd/concordat"))(t)
+	released := service.ReleasedBinary(t)
 	for _, o := range list {
 		o.Program, o.NodeProgram = released, released
 	}

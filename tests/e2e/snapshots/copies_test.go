@@ -16,7 +16,6 @@ import (
 	"concordat/ledger"
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/fixture"
-	"concordat/tests/revision"
 	"concordat/tests/service"
 )
 
@@ -98,10 +97,10 @@ func TestBackupsWriteTheirOwnSnapshots(t *testing.T) {
 	fixture.Equal(t, len(j.LogLines(old, "snapshot written")), 3, "at the opening and two votes")
 }
 
-// A backup of 0.4.0 fetches what a new primary makes. A new backup writes what such a primary makes
-// by its count, without a request in the ledger.
-func TestSnapshotsBesideTheFourthRelease(t *testing.T) {
-	released := fixture.Must(revision.Build(fixture.Root(t), revision.Fourth, "./node/cmd/concordat"))(t)
+// A backup node of either version writes the same snapshot as a primary of the other, both after a
+// vote and by the count of transactions.
+func TestSnapshotsBesideThePreviousRelease(t *testing.T) {
+	released := service.ReleasedBinary(t)
 	const count = 500
 	j := &joinTest{first: map[string]ledger.TxID{}, last: map[string]string{}}
 	j.testService = startWithOptions(t, service.Options{
@@ -124,7 +123,7 @@ func TestSnapshotsBesideTheFourthRelease(t *testing.T) {
 		fixture.Check(t, j.WaitPartOfNetwork(t.Context(), joiner))
 	}
 	path := j.triggerSnapshot()
-	j.expectCopy(j.Backups()[0], path, true)
+	j.expectCopy(j.Backups()[0], path, false)
 
 	fixture.Check(t, j.Pause(current))
 	j.Leader()
