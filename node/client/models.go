@@ -49,7 +49,7 @@ func (c *Client) Models(ctx context.Context) ([]Model, error) {
 func explainNoModelSupport(err error) error {
 	if e := (*ServiceError)(nil); errors.As(err, &e) &&
 		strings.HasPrefix(e.Message, "Unknown path") {
-		return fmt.Errorf("%w: the node's version has no models: upgrade the nodes first", err)
+		return fmt.Errorf("%w: CCF's nodes have no models: ask a node that runs Concordat", err)
 	}
 	return err
 }

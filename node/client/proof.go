@@ -51,7 +51,7 @@ func (c *Client) AppDigest(ctx context.Context) (string, error) {
 		return "", err
 	}
 	if a.Status == http.StatusNotFound {
-		return "", errors.New("this node is too old to name its app: ask an upgraded one")
+		return "", errors.New("this node does not name its app: ask one that runs Concordat and not CCF")
 	}
 	if err := a.Err(); err != nil {
 		return "", err

@@ -90,7 +90,7 @@ func (r *Remote) fetchEntries(ctx context.Context, t *Transfer, maxEntry int) ([
 	t.part = nil
 	run, err := r.fetchEntriesFromFiles(ctx, t, maxEntry)
 	if e, ok := errors.AsType[*client.ServiceError](err); ok && e.Status == http.StatusGone {
-		return nil, fmt.Errorf("entry %d is only in the service's backup, and this node does not send it: upgrade the node, or name a restored backup as a source", t.seqno)
+		return nil, fmt.Errorf("entry %d is only in the service's backup, and this node does not send it: name another node or a restored backup as a source", t.seqno)
 	}
 	return run, err
 }
@@ -99,7 +99,7 @@ func entriesPath(since ledger.Seqno) string {
 	return "/node/ledger_entries?since=" + strconv.FormatUint(since, 10)
 }
 
-// errNoParts: the node lacks the entry, or is of a release that ignores the parameter offset.
+// errNoParts: the node lacks the entry, or runs CCF.
 var errNoParts = errors.New("the node does not send this entry in parts")
 
 // fetchInParts fetches the rest of one entry.
@@ -118,15 +118,12 @@ func (r *Remote) fetchInParts(ctx context.Context, t *Transfer, maxEntry int) ([
 		entry := append(t.part, a.Body...)
 		t.part = nil // unless all is well
 		h, err := ledger.ParseHeader(entry)
-		announced := uint64(max(a.announced, int64(len(a.Body))))
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("entry %d: %w", t.seqno, cmp.Or(a.broke, err))
 		case h.Total() > uint64(maxEntry):
 			return nil, fmt.Errorf("entry %d: it is larger than allowed", t.seqno)
-		case offset > 0 && announced >= h.Total():
-			return nil, errNoParts
-		case h.Total() == uint64(len(entry)), offset == 0 && h.Total() < uint64(len(entry)):
+		case h.Total() == uint64(len(entry)):
 			return entry, nil
 		case h.Total() < uint64(len(entry)), a.broke == nil && len(a.Body) < entryRangeSize:
 			return nil, fmt.Errorf("entry %d has %d bytes, and the node sent %d", t.seqno, h.Total(),

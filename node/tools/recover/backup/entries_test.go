@@ -109,7 +109,7 @@ func TestALargeArchivedEntry(t *testing.T) {
 	fixture.Fails(t, fixture.Err(fetch(entry, len(entry)-1)), "larger than allowed")
 	fixture.Fails(t, fixture.Err(fetch(entry[:2<<20], len(entry))), "the node sent")
 	fixture.Fails(t, fixture.Err(fetch(append(entry, 0), len(entry))), "the node sent")
-	fixture.Fails(t, fixture.Err(fetch(nil, len(entry))), "upgrade the node")
+	fixture.Fails(t, fixture.Err(fetch(nil, len(entry))), "name another node")
 }
 
 func TestAnErrorIsNoEntry(t *testing.T) {

@@ -43,8 +43,7 @@ func newResumableError(cause error) error { return fmt.Errorf("%w: %w", errResum
 // partialAnswer is a response whose body may have ended early.
 type partialAnswer struct {
 	*client.Answer
-	announced int64 // its length, or -1
-	broke     error // why it ended early; nil if it is whole
+	broke error // why it ended early; nil if it is whole
 }
 
 // get returns an error if no byte of a successful response has arrived.
@@ -52,7 +51,7 @@ func (t *Transfer) get(ctx context.Context, c *client.Client, path string,
 	header http.Header) (p partialAnswer, err error) {
 	p.Answer, err = c.Intercept(func(r *http.Response) {
 		keepName(r)
-		p.announced, p.broke = r.ContentLength, nil
+		p.broke = nil
 		if r.StatusCode/100 == 2 {
 			r.Body = &lenientBody{r.Body, t.OnBytes, &p.broke}
 		}

@@ -18,9 +18,9 @@ import (
 type breakingNode struct {
 	entries    [][]byte
 	breakAfter int
-	// filesOnly is a node of CCF, and ignoresOffset one of a release without that parameter.
-	filesOnly, ignoresOffset bool
-	sent                     atomic.Int64
+	// filesOnly is a node of CCF.
+	filesOnly bool
+	sent      atomic.Int64
 }
 
 func newEntries(t *testing.T, sizes ...int) (entries [][]byte) {
@@ -53,7 +53,7 @@ func (n *breakingNode) serve(w http.ResponseWriter, q *http.Request) {
 	case n.filesOnly:
 		w.WriteHeader(http.StatusNotFound)
 		return
-	case errOffset == nil && !n.ignoresOffset:
+	case errOffset == nil:
 		body = n.entries[since-1][offset:]
 	case len(n.entries[since-1]) > entryRangeSize:
 		http.Error(w, `{"error":{"code":"ResourceNotFound"}}`, http.StatusNotFound)
@@ -80,9 +80,8 @@ func TestEntriesResumeWhereTheirConnectionBroke(t *testing.T) {
 		node    *breakingNode
 		maxSent int
 	}{
-		"this release":   {&breakingNode{}, len(want)},
-		"ignores offset": {&breakingNode{ignoresOffset: true}, 2 * len(want)},
-		"files only":     {&breakingNode{filesOnly: true}, 2 * len(want)},
+		"this release": {&breakingNode{}, len(want)},
+		"files only":   {&breakingNode{filesOnly: true}, 2 * len(want)},
 	} {
 		c.node.entries, c.node.breakAfter = entries, 200_000
 		r, got := fakeRemote(t, c.node.serve), []byte(nil)
