@@ -18,7 +18,7 @@ func TestUnderThePostQuantumRuleOnlyANodeWithHybridKeysJoins(t *testing.T) {
 		w.put(func(tx *kv.Tx) { tx.Map(tables.PostQuantumTable).Put(tables.Z8, []byte("{}")) })
 		if c.isHybrid {
 			key := fixture.Must(keys.GenerateHybridKey())(t)
-			n.info.EncryptionPubKey = string(fixture.Must(key.PublicPEM())(t))
+			n.info.EncryptionPubKey += string(fixture.Must(key.PublicPEM())(t)) // after its RSA key
 		}
 		body := fixture.Must(Encode(&n.info, nil))(t)
 		if c.offersKey {
