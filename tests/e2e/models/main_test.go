@@ -130,9 +130,3 @@ func expectExit(t testing.TB, want int, words string, args ...string) {
 		t.Fatalf("%q ended with %d, want %d and %q:\n%s", args, code, want, words, out)
 	}
 }
-
-// mustOutput returns what a command prints, which must succeed.
-func mustOutput(t testing.TB, args ...string) []byte {
-	t.Helper()
-	return fixture.Must(service.Command(t, args...).Output())(t)
-}
