@@ -1,5 +1,5 @@
 // Package revision builds programs of the project as they were in an earlier revision, to test that
-// released ones keep working with this one.
+// those of the previous release work beside this one.
 package revision
 
 import (
@@ -19,12 +19,11 @@ import (
 const lockTimeout = 20 * time.Minute
 
 // buildScript builds the package $2 as the file $1, with the engine for JavaScript that the
-// revision's make build has. Earlier revisions have one rewritten engine for all platforms.
-// It never uses cgo: all tests share the result, and some put it into an image without a C library.
-const buildScript = `flags=
-export GOGC=400 CGO_ENABLED=0
+// revision's make build has.
+// All tests share the result, so it never has the masked engine, and never uses cgo.
+const buildScript = `export GOGC=400 CGO_ENABLED=0
 if [ "${ENGINE:-}" = masked ]; then ENGINE=rewritten; fi
-if [ -e js-apps/runtime/engineflags ]; then flags=$(js-apps/runtime/engineflags); fi
+flags=$(js-apps/runtime/engineflags)
 go build $flags -trimpath -ldflags=-w -o "$1" "$2"`
 
 // Build builds a package of a revision, once, and returns the path of the program. root is that of
