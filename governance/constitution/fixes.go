@@ -2,11 +2,12 @@ package constitution
 
 import "strings"
 
-// Fix is a change of a released file. Renew cannot make it in a file that members have edited.
+// Fix is a change of what a released file does. Renew cannot make it in a file that members have
+// edited, so they are told of it. The list is for stored data, and so loses no entry: a ledger may
+// have an edited file of any release.
 type Fix struct {
 	File, Text string
-	// marks are pieces of code that only the corrected file has. Each change since the last
-	// release needs one.
+	// marks are pieces of code that only the corrected file has.
 	marks []string
 }
 

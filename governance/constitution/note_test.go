@@ -14,10 +14,10 @@ import (
 func TestConstitutionsIgnoreANote(t *testing.T) {
 	store, theirs := recorded(t, "solo_js")
 	texts := map[string]string{"CCF": theirs, "today": constitution.Default()}
-	for _, release := range []string{revision.First, revision.Second} {
+	for _, release := range revision.Releases()[:2] {
 		for _, file := range []string{"validate", "apply", "resolve", "actions"} {
-			texts[release] += string(fixture.Must(exec.Command("git", "show",
-				release+":governance/constitution/js/"+file+".js").Output())(t))
+			texts[release.Version] += string(fixture.Must(exec.Command("git", "show",
+				release.Commit+":governance/constitution/js/"+file+".js").Output())(t))
 		}
 	}
 	const actions = `"actions":[{"name":"trigger_snapshot"}]}`

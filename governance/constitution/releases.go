@@ -1,3 +1,6 @@
+// releases.go recognises the constitution of every release. It is for stored data: a service keeps
+// the text that its members last voted for, however old that is.
+
 package constitution
 
 import (
@@ -8,7 +11,8 @@ import (
 	"strings"
 )
 
-// headBytes is how much of its first line a file keeps in all releases. It is found by that.
+// headBytes is how much of its first line a file must keep for ever, since its stored texts are
+// found by that. The rest of a file may change freely.
 const headBytes = 40
 
 // knownFile is a file within a constitution.

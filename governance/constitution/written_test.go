@@ -99,7 +99,7 @@ func TestActionsAreListed(t *testing.T) {
 
 // An upgrade cannot replace an edited file, so each later action needs a file that it can append.
 func TestEachActionReachesAnEditedConstitution(t *testing.T) {
-	show := exec.Command("git", "show", revision.First+":./js/actions.js")
+	show := exec.Command("git", "show", revision.Releases()[0].Commit+":./js/actions.js")
 	files := constitution.Files()[:4]
 	files[3].Text = "/* edited */ " + string(fixture.Must(show.Output())(t))
 	edited := constitution.Join(append(files, constitution.Roles()))
