@@ -6,6 +6,7 @@ package lint
 import (
 	"encoding/json"
 	"errors"
+	"flag"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -19,6 +20,8 @@ import (
 )
 
 const module = "concordat/"
+
+var update = flag.Bool("update", false, "write the listings in testdata again")
 
 // pkg is a package in the output of `go list -json`, with the fields that the rules need.
 type pkg struct {

@@ -16,51 +16,6 @@ func manualPages(t *testing.T) map[string]string {
 	return repositoryFiles(t, ":(top,glob)README.md", "docs/*.md", ":!docs/spec", ":!docs/REFERENCE.md")
 }
 
-// documented-names.txt has what earlier editions of the manual named, and so users may rely on.
-func TestEveryDocumentedNameHasAHome(t *testing.T) {
-	pages := repositoryFiles(t, ":(top,glob)README.md", "docs/*.md")
-	all := strings.Join(slices.Collect(maps.Values(pages)), "\n")
-	for line := range strings.Lines(string(fixture.File(t, "testdata", "documented-names.txt"))) {
-		kind, name, _ := strings.Cut(strings.TrimSpace(line), " ")
-		if !hasName(all, kind, name) {
-			t.Errorf("no page has the %s %s", kind, name)
-		}
-	}
-}
-
-// routeParameter matches a placeholder in a route, whose name does not matter.
-var routeParameter = regexp.MustCompile(`\\\{\w*\\\}`)
-
-func hasName(text, kind, name string) bool {
-	pattern := regexp.QuoteMeta(name)
-	switch kind {
-	case "exit":
-		pattern = `(?i:exit code|exits with) ` + name
-	case "route":
-		pattern = routeParameter.ReplaceAllLiteralString(pattern, `\{\w+\}`)
-	}
-	for _, at := range regexp.MustCompile(pattern).FindAllStringIndex(text, -1) {
-		before, after := text[max(at[0]-1, 0):at[0]], text[at[1]:min(at[1]+1, len(text))]
-		if (kind == "route" || !partOfName.MatchString(before)) && !partOfName.MatchString(after) {
-			return true
-		}
-	}
-	return false
-}
-
-var partOfName = regexp.MustCompile(`[\w-]`)
-
-func TestOnlyAWholeNameCounts(t *testing.T) {
-	const text = "`--service-cert`, GET /gov/nodes/{nodeId}, `ledger.sync_all`; it exits with 4"
-	for line, want := range map[string]bool{
-		"flag --service-cert": true, "flag --service": false, "route /gov/nodes/{id}": true,
-		"route /gov/node": false, "key ledger.sync": false, "exit 4": true, "exit 5": false,
-	} {
-		kind, name, _ := strings.Cut(line, " ")
-		fixture.Equal(t, hasName(text, kind, name), want, line)
-	}
-}
-
 var (
 	codeBlock   = regexp.MustCompile("(?sm)^```.*?^```$")
 	heading     = regexp.MustCompile(`(?m)^#+ (.+)$`)

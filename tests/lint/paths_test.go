@@ -31,7 +31,7 @@ var (
 // make target. The changelog also tells of what is gone.
 func TestNamedPathsExist(t *testing.T) {
 	files := repositoryFiles(t, "Makefile", "*.md", "tests/lint/*_test.go", "tests/lint/*.txt",
-		":!CHANGELOG.md", ":!tests/lint/paths_test.go", ":!tests/lint/testdata/api.txt")
+		":!CHANGELOG.md", ":!tests/lint/paths_test.go")
 	maps.Copy(files, scripts(t))
 	for name, text := range files {
 		for _, missing := range missingPaths(t, name, text) {

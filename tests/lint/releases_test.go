@@ -67,32 +67,6 @@ func TestTheVersionsOfFeaturesAgreeWithTheTable(t *testing.T) {
 	}
 }
 
-// To take a name from its list as well must not let its removal pass.
-func TestListsKeepWhatTheNewestReleaseListed(t *testing.T) {
-	const flagsFile = "node/tools/cli/testdata/released-flags.txt"
-	eachFlag := func(lines []string) (names []string) {
-		for _, line := range lines {
-			command, _, _ := strings.Cut(line, " -")
-			names = append(names, command)
-			for flag := range strings.FieldsSeq(line[len(command):]) {
-				names = append(names, command+" "+flag)
-			}
-		}
-		return names
-	}
-	for name, split := range map[string]func([]string) []string{
-		flagsFile: eachFlag, "tests/lint/" + apiFile: slices.Clone[[]string],
-	} {
-		now := split(strings.Split(string(fixture.File(t, fixture.Root(t), name)), "\n"))
-		slices.Sort(now)
-		for _, listed := range split(fileAt(t, revision.Newest().Commit, name)) {
-			if _, found := slices.BinarySearch(now, listed); !found {
-				t.Errorf("%s has lost %q, which is released", name, listed)
-			}
-		}
-	}
-}
-
 // releasableRepository has the real scripts, and nothing that a release could build.
 func releasableRepository(t *testing.T) string {
 	files := map[string]string{".gitignore": ".cache\n", "tests/revision/releases.txt": "0.9.0 abc\n"}

@@ -3,7 +3,6 @@ package lint
 import (
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -14,8 +13,6 @@ import (
 
 	"concordat/tests/fixture"
 )
-
-var updateTrusted = flag.Bool("update", false, "write "+trustedFile+" again")
 
 const (
 	trustedFile   = "testdata/trusted.txt"
@@ -107,7 +104,7 @@ func TestTrustedCodeIsListed(t *testing.T) {
 			now[i] += " ordinary"
 		}
 	}
-	if *updateTrusted {
+	if *update {
 		text := trustedHeader + strings.Join(now, "\n") + "\n"
 		fixture.Check(t, os.WriteFile(trustedFile, []byte(text), 0o644))
 	}

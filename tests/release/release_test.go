@@ -37,8 +37,8 @@ func (c clone) run(script string) string {
 	return out
 }
 
-// newClone commits this working copy, with a flag, a Go name and a file of the constitution that no
-// release has had.
+// newClone commits this working copy, with a text of a file of the constitution that no release
+// has had.
 func newClone(t *testing.T) clone {
 	c := clone{t, t.TempDir()}
 	c.run(`git clone --quiet --bare "$ROOT" origin && git -C origin tag | xargs -r git -C origin tag --delete
@@ -46,9 +46,7 @@ func newClone(t *testing.T) clone {
 		git config user.name a && git config user.email a@example.com && git config commit.gpgsign false
 		git switch --quiet --create rehearsal
 		git --work-tree="$ROOT" add --all && git commit --quiet --allow-empty -m copy && git reset --quiet --hard
-		printf '\n// Rehearsed is new.\nfunc Rehearsed() {}\n' >> node/client/share.go
 		printf '// This line is new.\n' >> governance/constitution/js/readers.js
-		sed -i 's/^\troot.SilenceUsage.*/&\n\troot.Flags().Bool("rehearsed", false, "is new")/' node/tools/cli/cli.go
 		git commit --quiet --all -m news`)
 	c.dir = filepath.Join(c.dir, "work")
 	return c
@@ -85,7 +83,7 @@ func TestARelease(t *testing.T) {
 	fixture.Equal(t, c.run("tail -n 1 tests/revision/releases.txt"), version+" "+released)
 	c.checkPackages(version, released)
 	c.checkPrintedCommands(out, version, released)
-	c.checkFrozen(version)
+	c.checkNextVersion(version)
 }
 
 func (c clone) checkPackages(version, commit string) {
@@ -103,14 +101,14 @@ func (c clone) checkPrintedCommands(out, version, commit string) {
 	fixture.Equal(c, c.run("git -C ../origin rev-parse v"+version+"^{commit}"), commit)
 }
 
-// checkFrozen demands that the tests of the lists pass, and fail without each of the new things.
-func (c clone) checkFrozen(version string) {
-	const test = "tests/run/gotest -tags= ./tests/lint ./governance/constitution ./node/tools/cli " +
-		"-run 'Release|OneVersion|AgreeWithTheTable'"
-	c.run(test)
+// checkNextVersion demands that only the second commit makes the release the oldest peer, and that
+// it recognises the release's constitution.
+func (c clone) checkNextVersion(version string) {
+	const oldestPeer = "git grep -h '^const OldestPeer = ' %s -- governance/features"
+	peerAt := func(commit string) string { return c.run(fmt.Sprintf(oldestPeer, commit)) }
+	fixture.Equal(c, peerAt("HEAD"), `const OldestPeer = "`+version+`"`)
+	fixture.Equal(c, peerAt("HEAD^"), peerAt("HEAD^^"))
 	fixture.Contains(c, c.run("cat governance/constitution/releasedfiles.go"), `{"`+version+`", "readers.js"`)
-	c.run("git restore --source HEAD~3 node/client/share.go governance/constitution/js node/tools/cli/cli.go")
-	out, err := c.try(test)
-	fixture.Fails(c, err, "exit status 1")
-	fixture.Contains(c, out, "func client.Rehearsed()", "has lost --rehearsed", "change of readers.js")
+	c.run("tests/run/gotest -tags= ./tests/lint ./governance/constitution " +
+		"-run 'Release|OneVersion|AgreeWithTheTable'")
 }

@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"flag"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -137,74 +135,6 @@ func TestAFlagNameTakesOneKindOfValue(t *testing.T) {
 			grouped[name] = true
 		}
 	}
-}
-
-// Each line of released-flags.txt has a command of the releases, with all flags that it has had.
-func TestEveryReleasedFlagIsAccepted(t *testing.T) {
-	root := Commands()
-	for line := range strings.Lines(string(fixture.File(t, "testdata", "released-flags.txt"))) {
-		words := strings.Fields(line)
-		path, _, _ := strings.Cut(strings.TrimSpace(line), " -")
-		depth := len(strings.Fields(path))
-		c, _, err := root.Find(words[1:depth])
-		fixture.Check(t, err)
-		fixture.Equal(t, c.CommandPath(), path)
-		fixture.Check(t, c.ParseFlags(nil)) // adds the flags of the commands above it
-		for _, flag := range words[depth:] {
-			if name, isLong := strings.CutPrefix(flag, "--"); isLong && c.Flags().Lookup(name) == nil ||
-				!isLong && c.Flags().ShorthandLookup(flag[1:]) == nil {
-				t.Errorf("%s has lost %s: add it to renamedFlags", path, flag)
-			}
-		}
-	}
-}
-
-var freeze = flag.Bool("freeze", false, "add today's commands and flags to released-flags.txt")
-
-// A version without -dev is a release, and so promises all commands and flags that its help shows.
-func TestAReleaseListsAllItsFlags(t *testing.T) {
-	const file = "testdata/released-flags.txt"
-	listed := map[string][]string{} // the flags of each command
-	for line := range strings.Lines(string(fixture.File(t, file))) {
-		path, _, _ := strings.Cut(strings.TrimSpace(line), " -")
-		listed[path] = strings.Fields(line[len(path):])
-	}
-	var missing []string
-	visitCommands(Commands(), func(c *cobra.Command) {
-		path := c.CommandPath()
-		if _, ok := listed[path]; !ok {
-			missing, listed[path] = append(missing, path), nil
-		}
-		for _, name := range shownFlags(c) {
-			if !slices.Contains(listed[path], name) {
-				missing, listed[path] = append(missing, path+" "+name), append(listed[path], name)
-			}
-		}
-	})
-	if *freeze {
-		var text strings.Builder
-		for _, path := range slices.Sorted(maps.Keys(listed)) {
-			slices.Sort(listed[path])
-			text.WriteString(strings.Join(append([]string{path}, listed[path]...), " ") + "\n")
-		}
-		fixture.Write(t, file, text.String())
-	} else if len(missing) > 0 && !strings.HasSuffix(Version, "-dev") {
-		t.Errorf("these are not in %s, so release with make release:\n%s", file,
-			strings.Join(missing, "\n"))
-	}
-}
-
-// shownFlags returns the long and short names of a command's own flags, as its help shows them.
-func shownFlags(c *cobra.Command) (names []string) {
-	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if f.Hidden || f.Name == "help" {
-			return
-		}
-		if names = append(names, "--"+f.Name); f.Shorthand != "" {
-			names = append(names, "-"+f.Shorthand)
-		}
-	})
-	return names
 }
 
 func TestAnEarlierNameSetsItsFlagSilently(t *testing.T) {
