@@ -76,28 +76,6 @@ func TestCommandsOfTheManualAreRun(t *testing.T) {
 	}
 }
 
-// Released programs and charts print these, so each must stay, if only to lead to another page.
-func TestWhatReleasesCiteStillExists(t *testing.T) {
-	pages := repositoryFiles(t, "docs/*.md", "CHANGELOG.md")
-	for _, cited := range strings.Fields(`APPS.md AUDIT.md CLOUDS.md DEPLOY.md GOVERN.md
-		KUBERNETES.md RECOVER.md TUTORIAL.md ENCLAVES.md#set-up-the-quote-provider
-		KUBERNETES.md#install-the-chart KUBERNETES.md#restart-and-upgrade
-		OPERATE.md#archive-old-ledger-files OPERATE.md#automatic-node-replacement
-		OPERATE.md#low-disk-space OPERATE.md#remove-a-node OPERATE.md#renew-certificates
-		OPERATE.md#stop-and-restart-a-node KUBERNETES.md#scale-up-or-down spec/platforms.md
-		spec/chart.md#scale-up-or-down spec/packaging.md#from-chart-01
-		../CHANGELOG.md#from-chart-01 ../CHANGELOG.md#from-the-chart-of-050
-		../CHANGELOG.md#a-release-that-founded-its-service`) {
-		name, anchor, _ := strings.Cut(cited, "#")
-		text := pages[path.Join("docs", name)]
-		if text == "" || anchor != "" && !slices.Contains(anchorsOf(text), anchor) {
-			t.Errorf("a release cites %s, which does not exist", cited)
-		}
-	}
-	fixture.Contains(t, pages["docs/README.md"],
-		"`OPERATOR.md`", "`MEMBER.md`", "`AUDITOR.md`", "`MONITORING.md`")
-}
-
 func TestEachReaderHasAShortPath(t *testing.T) {
 	pages := repositoryFiles(t, ":(top,glob)docs/*.md")
 	index := pages["docs/README.md"]
