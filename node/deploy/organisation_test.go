@@ -121,7 +121,7 @@ func testEnclavePod(r *release) {
 		"{.metadata.annotations.concordat/quote-provider}": fmt.Sprintf(`{"pccs_url":%q}`, address),
 		"{.spec.containers[0].volumeMounts[*].mountPath}":  "/data/node /tmp /etc/sgx_default_qcnl.conf",
 		"{.spec.containers[0].args[2]}":                    "--set=consensus.drain_timeout=70s",
-		"{..preStop.exec.command}":                         `["/usr/bin/concordat","enclave","stop","/data/node/node.pid","--wait=90s"]`,
+		"{..preStop.exec.command}":                         `["/usr/bin/concordat","enclave","stop","/data/node/node.pid","--timeout=90s"]`,
 	} {
 		fixture.Equal(r.t, r.get("pod/ledger-0", path), want, path)
 	}

@@ -71,7 +71,7 @@ spec:
           # No signal reaches an enclave. The node hands over and stops when its PID file is gone.
           lifecycle:
             preStop:
-              exec: {command: [/usr/bin/concordat, enclave, stop, /data/node/node.pid, --wait={{ $grace }}s]}
+              exec: {command: [/usr/bin/concordat, enclave, stop, /data/node/node.pid, --timeout={{ $grace }}s]}
           {{- end }}
           ports:
             - {name: rpc, containerPort: {{ .Values.ports.rpc }}}
