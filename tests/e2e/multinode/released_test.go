@@ -39,7 +39,7 @@ func TestAnUpgradeNodeByNode(t *testing.T) {
 			return strings.HasSuffix(next.Commands[0], n.ID)
 		})
 		old, n := w.Nodes()[i], w.addPendingNode()
-		w.runShell(next.Commands[0] + " --submit" + memberFlags)
+		w.runShell(next.Commands[0] + " --vote" + memberFlags)
 		fixture.Check(w, w.WaitPartOfNetwork(w.Context(), n))
 		w.Write(n, 5) // the old one still runs, but has no part in the service
 		w.Kill(old)

@@ -18,7 +18,7 @@ func TestTheOnlyNodeIsReplaced(t *testing.T) {
 	old := w.Leader()
 	w.Write(old, 5)
 	n := w.addPendingNode()
-	out := w.runShell("concordat node replace --old " + old.ID[:8] + " --submit" + memberFlags)
+	out := w.runShell("concordat node replace --old " + old.ID[:8] + " --vote" + memberFlags)
 	if !strings.Contains(out, "is accepted") {
 		t.Errorf("the member reads %q", out)
 	}

@@ -79,7 +79,7 @@ func (c *consortium) foundByHandAndUpgrade() {
 	c.giveFollowersKeys()
 	// A receipt from before the authority verifies only with the first service's certificate.
 	c.await(c.alice, `concordat call /app/notes/2 --as dave --method PUT --data '{"text": "more"}' `+
-		"--receipt ../user/receipt.json")
+		"--save-receipt ../user/receipt.json")
 }
 
 func (c *consortium) giveFollowersKeys() {
