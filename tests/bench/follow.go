@@ -120,7 +120,7 @@ func cpuPerWrite(sample load.Sample, used time.Duration) float64 {
 // output.
 func (f *followBench) followerCommand(folder string) *exec.Cmd {
 	cmd := exec.Command(f.program, "follow", "https://"+f.nodes[0].address, "--feed", "-",
-		"--to", filepath.Join(f.dir, folder), "--service-cert", f.File("service_cert.pem"),
+		"--into", filepath.Join(f.dir, folder), "--service-cert", f.File("service_cert.pem"),
 		"--recovery-key", f.File("member0_enc_privk.pem"), "--allow", "virtual")
 	cmd.Env = append(os.Environ(), "GOMAXPROCS=1")
 	return cmd

@@ -32,7 +32,7 @@ func TestConsoleRefusesVoteForRollback(t *testing.T) {
 	as := []string{"--member-cert", s.File(me.Name + "_cert.pem"), "--member-key", key}
 	follower := func(urls, cert string) (stop func()) {
 		c := service.Command(t, append([]string{
-			"follow", urls, "--service-cert", cert, "--to", dir, "--roots", shared,
+			"follow", urls, "--service-cert", cert, "--into", dir, "--roots", shared,
 			"--alert-after", "1s", "--allow", "virtual",
 		}, as...)...)
 		c.Env = append(os.Environ(), "XDG_STATE_HOME="+t.TempDir())

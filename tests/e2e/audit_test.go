@@ -26,7 +26,7 @@ concordat ledger show ledger --governance --service-cert user0_cert.pem || echo 
 concordat ledger show tampered --governance || echo "exit code $?"
 concordat ledger show ledger --table public:ccf.gov.proposals_info --values --from $(date -u +%Y)-01
 concordat ledger verify ledger --service-cert service_cert.pem --recovery-key member0_enc_privk.pem
-concordat follow ledger --service-cert service_cert.pem --to copy --allow virtual \
+concordat follow ledger --service-cert service_cert.pem --into copy --allow virtual \
   --once --uncommitted --feed - --kind governance | grep -o '"the constitution was[^"]*"'
 grep -q $(concordat app digest ../../js-apps/banking) march.html && echo "the report names the app"
 grep -q $(openssl dgst -sha256 -r rules.js | cut -c1-64) march.html && echo "and the rules"

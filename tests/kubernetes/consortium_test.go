@@ -134,7 +134,7 @@ func (c *consortium) drain() {
 	c.bob.run("kubectl -n ledger wait pod/ledger-0 --for=condition=Ready=false --timeout=5m")
 	for i := range 10 { // without Bob's node, nothing would commit
 		c.alice.run(fmt.Sprintf(`concordat call /app/notes/drain%d --as dave -X PUT -d '{"text": "a"}' \
-			--url https://bob.example.com:8000 --receipt drain.json; rm drain.json; sleep 1`, i))
+			--url https://bob.example.com:8000 --save-receipt drain.json; rm drain.json; sleep 1`, i))
 	}
 	fixture.Equal(c.t, c.bob.get("pod/ledger-0", "{.metadata.uid}"), before, "Bob's pod")
 	c.runBlocks(steps[1])

@@ -209,7 +209,7 @@ func (l nodeLedger) replayAndFollow() error {
 		to := filepath.Join(scratch, fmt.Sprint("follower", i))
 		err = errors.Join(err, os.WriteFile(to+".pem", []byte(cert), 0o644),
 			runCommand(tolerated, "follow", l.dir, "--uncommitted", "--once",
-				"--accept-node-signatures", "--service-cert", to+".pem", "--to", to))
+				"--accept-node-signatures", "--service-cert", to+".pem", "--into", to))
 	}
 	return err
 }

@@ -44,7 +44,7 @@ func TestAConsortiumUnderSystemd(t *testing.T) {
 		event()
 		c.awaitHealth()
 		fixture.Contains(t, c.alice.run("concordat call /app/notes/1 --as dave"), "pay the rent")
-		c.alice.run(`concordat call /app/notes/2 --as dave -X PUT -d '{"text": "a"}' --receipt new.json
+		c.alice.run(`concordat call /app/notes/2 --as dave -X PUT -d '{"text": "a"}' --save-receipt new.json
 			concordat receipt verify new.json --service-cert ca_cert.pem; rm new.json`)
 	}
 	c.bob.checkBackup()

@@ -84,7 +84,7 @@ func TestCallNamesTheTransactionWhoseReceiptIsNotSaved(t *testing.T) {
 		fmt.Fprint(w, `{"status":"Committed","transaction_id":"2.7"}`)
 	})
 	file := filepath.Join(dir, "receipt.json")
-	runCLI(t, append([]string{"call", "/x", "-X", "PUT", "--receipt", file}, flags...)...).
+	runCLI(t, append([]string{"call", "/x", "-X", "PUT", "--save-receipt", file}, flags...)...).
 		Exits(exitError).PrintsStderr("transaction 2.7 is committed", "is saved as "+other)
 }
 

@@ -52,7 +52,7 @@ func TestAWriteIsRepeatedOnlyUnderItsKey(t *testing.T) {
 	fixture.Equal(t, <-keys, "k", "an app may read the key itself")
 
 	for _, file := range []string{filepath.Join(t.TempDir(), "missing", "a.json"), t.TempDir()} {
-		call(flags, "--receipt", file).Exits(exitError).PrintsStderr("nothing was done")
+		call(flags, "--save-receipt", file).Exits(exitError).PrintsStderr("nothing was done")
 		runCLI(t, append([]string{"register", fixture.Save(t, "a", "a"), "--out", file}, flags...)...).
 			Exits(exitError).PrintsStderr("nothing was done")
 	}

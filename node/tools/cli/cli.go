@@ -204,7 +204,6 @@ func (a *app) rootCmd() *cobra.Command {
 	root.AddCommand(disclosure.Command(a.App), kubernetes.Command(a.App),
 		systemd.Command(a.App))
 	groupCommands(root)
-	acceptEarlierNames(root)
 	return root
 }
 

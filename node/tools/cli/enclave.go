@@ -108,6 +108,9 @@ func (a enclaveApp) stopCmd() *cobra.Command {
 		},
 	}
 	c.Flags().DurationVar(&timeout, "timeout", 25*time.Second, "how long to wait for the node")
+	// The chart of 0.7.0 passes --wait in a pod's preStop, also after it is given a newer image.
+	c.Flags().DurationVar(&timeout, "wait", timeout, "the same as --timeout")
+	c.Flag("wait").Hidden = true
 	return c
 }
 

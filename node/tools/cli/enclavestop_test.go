@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"concordat/node/host/outputs"
 	"concordat/tests/fixture"
@@ -30,4 +31,15 @@ func TestEnclaveStopRemovesOnlyThePIDFileOfARunningNode(t *testing.T) {
 	defer func() { _ = pid.Remove() }()
 	fixture.Fails(t, stopByPIDFile(expired, name), "has not stopped")
 	fixture.Fails(t, fixture.Err(os.Stat(name)), os.ErrNotExist)
+}
+
+// The chart of 0.7.0 has --wait, and today's has --timeout.
+func TestEnclaveStopTakesTheTimeoutOfEitherChart(t *testing.T) {
+	for _, flag := range []string{"--wait=1ms", "--timeout=1ms"} {
+		name, began := filepath.Join(t.TempDir(), "node.pid"), time.Now()
+		pid := fixture.Must(outputs.WritePID(name))(t)
+		t.Cleanup(func() { _ = pid.Remove() })
+		runCLI(t, "enclave", "stop", name, flag).Exits(exitError).PrintsStderr("has not stopped")
+		fixture.Equal(t, time.Since(began) < 20*time.Second, true, flag, "replaces the default")
+	}
 }

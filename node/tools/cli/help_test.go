@@ -136,26 +136,3 @@ func TestAFlagNameTakesOneKindOfValue(t *testing.T) {
 		}
 	}
 }
-
-func TestAnEarlierNameSetsItsFlagSilently(t *testing.T) {
-	for path, present := range renamedFlags {
-		for earlier, name := range present {
-			c, _, err := Commands().Find(strings.Fields(path))
-			fixture.Check(t, err)
-			var printed strings.Builder
-			c.SetOut(&printed)
-			c.SetErr(&printed)
-			value := map[string]string{"bool": "true", "duration": "7s"}[c.Flag(name).Value.Type()]
-			if value == "" {
-				value = "7"
-			}
-			fixture.Check(t, c.ParseFlags([]string{"--" + earlier + "=" + value}))
-			fixture.Equal(t, c.Flag(name).Value.String(), value, path, earlier)
-			fixture.Equal(t, c.Flag(name).Changed, true, path, earlier)
-			fixture.Equal(t, printed.String(), "", path, earlier)
-			if slices.Contains(strings.Fields(renderHelp(c, pipedHelpWidth)), "--"+earlier) {
-				t.Errorf("the help of %s shows --%s", path, earlier)
-			}
-		}
-	}
-}

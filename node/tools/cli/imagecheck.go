@@ -87,8 +87,7 @@ func givenFlags(c *cobra.Command, names ...string) (args []string) {
 func (k *imageCheck) complete(c *cobra.Command, args []string) (err error) {
 	o := &k.options
 	o.Image, o.QEMUArgs, o.Env = args[0], args[1:], os.Environ()
-	// --program may be of an earlier release, which knows --ram only as --memory.
-	o.RunFlags, o.DiskFlags = givenFlags(c, "cpus", "memory", "emulate"), givenFlags(c, "ntp")
+	o.RunFlags, o.DiskFlags = givenFlags(c, "cpus", "ram", "emulate"), givenFlags(c, "ntp")
 	if err := k.validate(c); err != nil {
 		return err
 	}

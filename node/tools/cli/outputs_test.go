@@ -156,7 +156,7 @@ func TestNoOutputReplacesAnInput(t *testing.T) {
 	const node = "node --config node/config.json --set "
 	const reads, inFolder = "is a file that this command reads", "belongs to the folder"
 	for line, want := range map[string]string{
-		"call /app/x -d @body.json --receipt body.json":                                     reads,
+		"call /app/x -d @body.json --save-receipt body.json":                                reads,
 		"call /app/x --save-receipt concordat.profile.json":                                 reads,
 		"call /app/x --save-receipt node/config.json":                                       inFolder,
 		"gov propose body.json --prepare ./body.json":                                       reads,

@@ -41,7 +41,7 @@ func TestASoundServerWithSNP(t *testing.T) {
 	fixture.Contains(t, fixture.File(t, b.out, "host.json"), `"kernel"`, `"concordat": "concordat `,
 		b.manifest.Outputs[image.FirmwareFile])
 	commands := string(fixture.File(t, b.out, "logs", "commands.log"))
-	for _, unwanted := range []string{"concordat recover approve", "--memory", "--cpus", "--bind"} {
+	for _, unwanted := range []string{"concordat recover approve", "--ram", "--cpus", "--bind"} {
 		fixture.Equal(t, strings.Contains(commands, unwanted), false, unwanted)
 	}
 }

@@ -223,7 +223,7 @@ func (r *archiveRig) checkFollowerAndChunks(n *drill.Node) {
 	}
 	copied := filepath.Join(r.t.TempDir(), "follower")
 	code, out := service.Run(r.t, "follow", address, "--once", "--allow", "virtual", "--service-cert", r.CertFile(),
-		"--to", copied)
+		"--into", copied)
 	fixture.Equal(r.t, code, 0, out)
 	service.Verify(r.t, r.CertFile(), filepath.Join(copied, "ledger"))
 }

@@ -142,7 +142,7 @@ func TestCopiesOfTheKeyring(t *testing.T) {
 	alice.Run("concordat backup verify ../backup").Exits(0).Prints(first.String() + " has EXPIRED")
 	alice.Run("concordat backup run ../backup --ledger gone").Exits(1)
 	alice.Run("concordat follow --once").Exits(3)
-	alice.Run("concordat follow follower/ledger --uncommitted --to second --once --feed -").
+	alice.Run("concordat follow follower/ledger --uncommitted --into second --once --feed -").
 		Exits(0).Prints(keyring.GenerationKey)
 	for _, dir := range []string{folder, alice.Path("follower")} {
 		s.awaitOnly(dir, second)
@@ -150,7 +150,7 @@ func TestCopiesOfTheKeyring(t *testing.T) {
 	alice.Run("concordat backup verify second").Exits(4).PrintsStderr("needs a keyring")
 	fixture.Check(t, os.Rename(filepath.Join(folder, "keyring"), alice.Path("second/keyring")))
 	alice.Run("concordat follow status second").Prints("defeats later erasures")
-	alice.Run("concordat follow follower/ledger --uncommitted --to second --once").
+	alice.Run("concordat follow follower/ledger --uncommitted --into second --once").
 		Exits(0).PrintsStderr(second.String())
 }
 
@@ -158,8 +158,8 @@ func TestCopiesOfTheKeyring(t *testing.T) {
 func (s keyringService) checkStrangers(current keyring.Name) {
 	alice, stranger := s.orgs[0], orgs.New(s, "stranger")[0]
 	at := " https://" + alice.Address + " --service-cert " + alice.Path("ca_cert.pem")
-	stranger.Run("concordat follow" + at + " --to audit --once --allow virtual").Exits(0)
-	stranger.Run("concordat follow" + at + " --to signed --once --allow virtual --member-cert " +
+	stranger.Run("concordat follow" + at + " --into audit --once --allow virtual").Exits(0)
+	stranger.Run("concordat follow" + at + " --into signed --once --allow virtual --member-cert " +
 		alice.Path("member_cert.pem") + " --member-key " + alice.Path("member_privk.pem")).Exits(0)
 	fixture.SlicesEqual(s, fixture.Must(filepath.Glob(stranger.Path("*/keyring")))(s), nil)
 	alice.Run("concordat backup run ../other --reader-key ../bob/follower_privk.pem").

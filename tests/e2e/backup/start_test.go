@@ -88,7 +88,7 @@ func TestAVaultMemberRecoversFromAnOlderBackup(t *testing.T) {
 	alice.Run("concordat recover plan ../older").Exits(0).
 		Prints(back, "the earlier certificate authority", "backup restore")
 	alice.Run("concordat recover rehearse ../older").Exits(0).Prints(back, "public recovery, proven")
-	alice.Run("concordat bench /node/version --duration 10ms --connections 1 --user-cert " +
+	alice.Run("concordat bench /node/version --duration 10ms --connections 1 --cert " +
 		vault + "/cert.pem --signer " + vault + "/sign").Exits(0)
 	spare := list[1]
 	for _, name := range []string{"member_enc_privk.pem", "operator_privk.pem"} {

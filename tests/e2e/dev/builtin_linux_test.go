@@ -41,7 +41,7 @@ func TestBuiltin(t *testing.T) {
 		if i == 0 {
 			feed := filepath.Join(t.TempDir(), "feed.jsonl")
 			code, out := service.Run(t, "follow", w.url, "--service-cert", certFile, "--once",
-				"--allow", "virtual", "--to", filepath.Join(t.TempDir(), "copy"), "--feed", feed)
+				"--allow", "virtual", "--into", filepath.Join(t.TempDir(), "copy"), "--feed", feed)
 			fixture.Equal(t, code, 0, out)
 			fixture.Contains(t, fixture.File(t, feed),
 				"the built-in application transparency was switched on by 1 of 1 votes",

@@ -103,7 +103,7 @@ func killPrimary(t *testing.T, s *drill.Service) {
 
 func stopByPIDFile(t *testing.T, n *drill.Node) {
 	t.Helper()
-	code, out := service.Run(t, "enclave", "stop", filepath.Join(n.Dir, "node.pid"), "--wait",
+	code, out := service.Run(t, "enclave", "stop", filepath.Join(n.Dir, "node.pid"), "--timeout",
 		service.Timeout.String())
 	if code != 0 || n.State() != "" {
 		t.Errorf("enclave stop: exit code %d, and the node is %q: %s", code, n.State(), out)

@@ -70,7 +70,7 @@ func TestNoFileAndNoKeyBringsAnErasedValueBack(t *testing.T) {
 		waitForKeyring(t, o.Client())
 	}
 	post := func(path, note string) fixture.CommandResult {
-		return alice.Run(fmt.Sprintf("concordat call /app/people/%s --as member -X POST -d %q -H 'Idempotency-Key: %s' --receipt %s.json",
+		return alice.Run(fmt.Sprintf("concordat call /app/people/%s --as member -X POST -d %q -H 'Idempotency-Key: %s' --save-receipt %s.json",
 			path, note, path[:3], path[:3]))
 	}
 	post("ann/notes/1", annsNote).Exits(0).Prints(annsNote)

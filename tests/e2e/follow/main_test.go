@@ -32,7 +32,7 @@ func newOrganisation(t *testing.T, cert []byte, flags ...string) *organisation {
 	o := &organisation{T: t, dir: t.TempDir()}
 	fixture.Write(t, o.file("cert.pem"), cert)
 	fixture.Write(t, o.file("log"), "")
-	o.flags = append(flags, "--service-cert", o.file("cert.pem"), "--to", o.file("copy"),
+	o.flags = append(flags, "--service-cert", o.file("cert.pem"), "--into", o.file("copy"),
 		"--feed", o.file("feed"), "--allow", "virtual")
 	t.Cleanup(func() {
 		if o.kill(); t.Failed() {

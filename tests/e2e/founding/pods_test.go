@@ -87,7 +87,7 @@ func openToGroup(t *testing.T, pod *orgs.Org) {
 // prepareNode starts the init container. Its overrides keep the node on loopback.
 func (r *release) prepareNode() *orgs.Process {
 	openToGroup(r.t, r.node)
-	return r.node.Start(fmt.Sprintf(`concordat kubernetes prepare node --from %s --backup %s `+
+	return r.node.Start(fmt.Sprintf(`concordat kubernetes prepare node --secret-dir %s --backup %s `+
 		`--overrides '{"network": {"node_to_node_interface": {"bind_address": %q}, `+
 		`"rpc_interfaces": {"primary_rpc_interface": {"bind_address": %q}}}}'`,
 		r.secret, r.backup, r.node.PeerAddress(), r.node.Address))
@@ -103,14 +103,14 @@ func (r *release) startNode() { r.startNodeAfter(r.prepareNode()) }
 
 func (r *release) startFollower() {
 	openToGroup(r.t, r.follower)
-	r.follower.Run("concordat kubernetes prepare follower --from " + r.secret).Exits(0)
+	r.follower.Run("concordat kubernetes prepare follower --secret-dir " + r.secret).Exits(0)
 	r.follower.StartFollower()
 }
 
 // runJob runs a line in a pod that has no volume.
 func (r *release) runJob(line string) fixture.CommandResult {
 	pod := r.newVolume()
-	pod.Run("concordat kubernetes prepare client --from " + r.secret).Exits(0)
+	pod.Run("concordat kubernetes prepare client --secret-dir " + r.secret).Exits(0)
 	return pod.Run(line)
 }
 
@@ -181,7 +181,7 @@ func TestThreeOrganisationsInPods(t *testing.T) {
 		alice.workstation.Run("concordat " + line).Exits(exitUsage).PrintsStderr("Kubernetes")
 	}
 	alice.workstation.Run("concordat node --config node/config.json").Fails()
-	alice.workstation.Run("concordat kubernetes prepare follower --from " + alice.secret).
+	alice.workstation.Run("concordat kubernetes prepare follower --secret-dir " + alice.secret).
 		Exits(exitUsage).PrintsStderr("a member's own folder")
 	fixture.Contains(t, strings.Join(certifiedNames(t, alice.workstation), " "),
 		"ledger ledger.alice ledger.alice.svc ledger.alice.svc.cluster.local")

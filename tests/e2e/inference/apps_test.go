@@ -62,7 +62,7 @@ func (w *testService) runLoanSample() protocol.Claims {
 	fixture.Equal(w, r.Endpoint, "PUT /app/loans/{id}")
 	runCommand(w, 0, r.ClaimsDigest, "model", "replay", saveFile(w, "m", loanRisk(w)),
 		saveFile(w, "r", []byte(r.Request)), saveFile(w, "a", []byte(r.Answer)),
-		"--claims-file", saveFile(w, "claims", ""))
+		"--save-claims", saveFile(w, "claims", ""))
 	return parseClaims(w, parseResponse(w, string(r.Answer)).Claims)
 }
 

@@ -104,7 +104,7 @@ func TestAnApplicationThatKnowsNoModels(t *testing.T) {
 	t.Run("large files", func(t *testing.T) { // as the JSON of the largest outputs
 		runCommand(t, 0, "is exact", "model", "replay", saveFile(t, "m", loanRisk(t)),
 			saveFile(t, "r", request),
-			saveFile(t, "a", genuine+strings.Repeat(" ", 64<<20)), "--claims-file", saveFile(t, "claims", ""))
+			saveFile(t, "a", genuine+strings.Repeat(" ", 64<<20)), "--save-claims", saveFile(t, "claims", ""))
 	})
 }
 
@@ -127,7 +127,7 @@ func (w *testService) checkChosenClaims(genuine string) {
 		runCommand(w, replayed, "", "model", "replay", saveFile(w, "m", loanRisk(w)),
 			saveFile(w, "r", request),
 			saveFile(w, "a", fixture.Must(a.MarshalJSON())(w)),
-			"--claims-file", filepath.Join(w.TempDir(), "claims"))
+			"--save-claims", filepath.Join(w.TempDir(), "claims"))
 		w.send("", toVerify, verifyRequest(w, request, a.Proof)).HasValue(false, "verified")
 	}
 }

@@ -39,7 +39,7 @@ func TestAnswersOfTheFirstExecutorOutliveANewVote(t *testing.T) {
 	for _, answer := range []string{old.Body, now.Body} {
 		runCommand(t, 0, "is exact", "model", "replay", model, saveFile(t, "r", zeros),
 			saveFile(t, "a", answer),
-			"--claims-file", saveFile(t, "claims", ""))
+			"--save-claims", saveFile(t, "claims", ""))
 		r := fixture.Must(protocol.ParseRequest([]byte(zeros), ""))(t)
 		r.Proof = parseResponse(t, answer).Proof
 		w.send("user0", "POST /v2/models/m/verify", string(r.JSON())).Must(200).HasValue(true,

@@ -117,7 +117,7 @@ func (w *testService) checkProofs() {
 	claims, cert := filepath.Join(w.TempDir(), "claims"), saveFile(w, "cert", w.Cert())
 	replay := func(code int, words, model, asked, answer string) {
 		w.Helper()
-		runCommand(w, code, words, "model", "replay", model, asked, answer, "--claims-file", claims)
+		runCommand(w, code, words, "model", "replay", model, asked, answer, "--save-claims", claims)
 	}
 	receipt := func(code int, claims string) {
 		w.Helper()
@@ -187,7 +187,7 @@ func (w *testService) checkBinaryTensors() {
 	receipt := filepath.Join(w.TempDir(), "receipt")
 	runCommand(w, 0, "is exact", "model", "replay", saveFile(w, "m", loanRisk(w)),
 		saveFile(w, "r", body),
-		saveFile(w, "a", r.Body), "--claims-file", claims, "--receipt-file", receipt)
+		saveFile(w, "a", r.Body), "--save-claims", claims, "--save-receipt", receipt)
 	runCommand(w, 0, "is valid", "receipt", "verify", receipt, "--service-cert",
 		saveFile(w, "c", w.Cert()),
 		"--claims-file", claims)
@@ -224,7 +224,7 @@ func (w *testService) checkVerifyEndpoint() {
 			saveFile(w, "a", answer),
 			"--url", w.at.URL, "--service-cert", saveFile(w, "s", w.Cert()),
 			"--cert", saveFile(w, "c", w.Read(who+"_cert.pem")), "--key", saveFile(w, "k", w.Read(who+"_privk.pem")),
-			"--claims-file", filepath.Join(w.TempDir(), "claims"))
+			"--save-claims", filepath.Join(w.TempDir(), "claims"))
 	}
 	ask(0, "a node of the service computed", "user1", text)
 	ask(4, "no inference with these claims", "user1", string(fixture.Must(forgeResponse(w, text).MarshalJSON())(w)))

@@ -129,7 +129,7 @@ func TestAnAuctionClosesOnceWhileItsPrimaryIsKilled(t *testing.T) {
 
 	proof, cert := filepath.Join(t.TempDir(), "proof"), s.File("service_cert.pem")
 	service.Wait(t, "the proof of a late bid", func() bool {
-		service.Run(t, "call", "/app/bids", "-d", "150", "--as", loser, "--receipt", proof,
+		service.Run(t, "call", "/app/bids", "-d", "150", "--as", loser, "--save-receipt", proof,
 			"--url", s.Leader().URL, "--service-cert", cert)
 		return len(fixture.Find(t, proof)) > 0
 	})

@@ -107,7 +107,7 @@ func TestAFollowerAlertsWhileTheTimeStrays(t *testing.T) {
 	}
 	stamp(-time.Hour)
 	cert, folder := fixture.Save(t, "cert.pem", s.Cert()), filepath.Join(t.TempDir(), "copy")
-	follower := service.Command(t, "follow", c.url, "--service-cert", cert, "--to", folder)
+	follower := service.Command(t, "follow", c.url, "--service-cert", cert, "--into", folder)
 	follower.Stderr = t.Output()
 	fixture.Check(t, follower.Start())
 	defer follower.Wait()

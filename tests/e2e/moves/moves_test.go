@@ -150,6 +150,6 @@ func TestAllNodesMove(t *testing.T) {
 	stop(bob)
 	bob.Run("concordat ledger show follower/ledger --governance --replay --service-cert ca_cert.pem").
 		Exits(0).Prints("asks to join", "took the seat of carol's node", "bob's operator")
-	bob.Run("concordat follow --to copy --once --feed - --kind governance").
+	bob.Run("concordat follow --into copy --once --feed - --kind governance").
 		Prints(`"title":"alice's node`, `":"alice"}`, "at "+alice.Address)
 }

@@ -54,7 +54,7 @@ func (m market) path(name string) string { return filepath.Join(m.dir, name) }
 // call asks a backup, and saves the proof under a name.
 func (m market) call(name string, args ...string) fixture.CommandResult {
 	m.Helper()
-	return run(m, append([]string{"call", "--url", m.Backups()[0].URL, "--receipt", m.path(name),
+	return run(m, append([]string{"call", "--url", m.Backups()[0].URL, "--save-receipt", m.path(name),
 		"--service-cert", m.File("service_cert.pem")}, args...)...)
 }
 
@@ -244,7 +244,7 @@ func TestRecovery(t *testing.T) {
 		file = filepath.Join(t.TempDir(), "proof.json")
 		service.Wait(t, "a proof under the authority", func() bool {
 			return run(t, "call", "/go/1", "-d", "Bob", "--url", fixture.Must(n.URL())(t),
-				"--service-cert", authority, "--receipt", file, "-H", "Idempotency-Key: k",
+				"--service-cert", authority, "--save-receipt", file, "-H", "Idempotency-Key: k",
 				"-H", "x-concordat-wait: committed+proof;format="+format).Code == 0 &&
 				run(t, "receipt", "verify", file, "--service-cert", authority).Code == 0
 		})

@@ -49,7 +49,7 @@ func newApprovingService(t *testing.T) *approvingService {
 // follow brings the members' one follower up to date.
 func (s *approvingService) follow() {
 	runExpecting(s.t, 0, "follow", fixture.Must(s.first.URL())(s.t), "--service-cert", s.old,
-		"--to", s.followerFolder, "--allow", "virtual", "--once")
+		"--into", s.followerFolder, "--allow", "virtual", "--once")
 }
 
 // approve runs the command of a member who trusts a certificate, and checks how it ends.

@@ -76,7 +76,7 @@ func TestARecoveryWithoutTheKeyringNeedsAnOverrideAndAVote(t *testing.T) {
 	files, sandbox := s.Fingerprint(own), t.TempDir()
 	plan := []string{"recover", "plan", s.first.Dir, "--service-cert", s.old}
 	rehearse := []string{
-		"recover", "rehearse", s.first.Dir, "--service-cert", s.old, "--sandbox", sandbox,
+		"recover", "rehearse", s.first.Dir, "--service-cert", s.old, "--staging", sandbox,
 		"--member", s.File(s.Members[0].Name), "--member", s.File(s.Members[1].Name),
 	}
 	s.expect(cmdutil.ExitOK, "keyring: "+own, plan...)

@@ -41,7 +41,7 @@ type report struct {
 func rehearse(t *testing.T, dir, cert string, more ...string) (r report, stderr string, code int) {
 	t.Helper()
 	c, out, errs := rehearseCommand(t, dir, cert, more...)
-	sandbox := c.Args[slices.Index(c.Args, "--sandbox")+1]
+	sandbox := c.Args[slices.Index(c.Args, "--staging")+1]
 	if err := c.Run(); err != nil && c.ProcessState == nil {
 		t.Fatal(err)
 	}
@@ -59,7 +59,7 @@ func rehearseCommand(t *testing.T, dir, cert string, more ...string) (c *exec.Cm
 	t.Helper()
 	out, errs = new(bytes.Buffer), new(bytes.Buffer)
 	c = service.Command(t, append([]string{
-		"recover", "rehearse", dir, "--service-cert", cert, "--sandbox", t.TempDir(),
+		"recover", "rehearse", dir, "--service-cert", cert, "--staging", t.TempDir(),
 		"--output", "json",
 	}, more...)...)
 	c.Stdout, c.Stderr = out, errs
@@ -167,7 +167,7 @@ func TestAnInterruptedRehearsal(t *testing.T) {
 func checkInterrupted(t *testing.T, s recording, by syscall.Signal) {
 	t.Helper()
 	c, _, errs := rehearseCommand(t, s.dir, s.cert())
-	sandbox := c.Args[slices.Index(c.Args, "--sandbox")+1]
+	sandbox := c.Args[slices.Index(c.Args, "--staging")+1]
 	fixture.Check(t, c.Start())
 	service.Wait(t, "a node is started", func() bool {
 		log, _ := filepath.Glob(filepath.Join(sandbox, "*", "node.log"))

@@ -51,7 +51,7 @@ func TestAClosedServiceAdmitsOnlyItsOwnKeys(t *testing.T) {
 	expect(carol, "operator", true)
 
 	stranger := "concordat follow https://" + bob.Address +
-		" --profile none --service-cert ca_cert.pem --once --allow virtual --to copy"
+		" --profile none --service-cert ca_cert.pem --once --allow virtual --into copy"
 	alice.Run(stranger).Fails().PrintsStderr("CONCORDAT_READER_KEY")
 	pass("new set_reader --name dave --cert dave_cert.pem")
 	alice.Run(stranger + " --reader-key dave_privk.pem").Exits(0)

@@ -172,7 +172,7 @@ func checkReaders(t *testing.T, s *service.Service) {
 	copied := filepath.Join(t.TempDir(), "follower")
 	for _, args := range [][]string{
 		{"ledger", "show", dir, "--output", "json"},
-		{"follow", dir, "--to", copied, "--once", "--allow", "virtual", "--feed", "-"},
+		{"follow", dir, "--into", copied, "--once", "--allow", "virtual", "--feed", "-"},
 	} {
 		code, text := service.Run(t, append(args, flags...)...)
 		fixture.Equal(t, code, 0, text)

@@ -137,7 +137,7 @@ var proposalID = regexp.MustCompile(`(?m)^[0-9a-f]{64}`)
 func (o *org) startFollower(at serviceEndpoint, more ...string) {
 	o.stop()
 	c := o.command(append([]string{
-		"follow", at.url, "--service-cert", at.cert, "--to", "copy", "--member-cert", o.cert(),
+		"follow", at.url, "--service-cert", at.cert, "--into", "copy", "--member-cert", o.cert(),
 		"--member-key", "key.pem", "--remember-every", "200ms", "--allow", "virtual",
 	}, more...)...)
 	log := fixture.Must(os.Create(o.file("log")))(o.TB)

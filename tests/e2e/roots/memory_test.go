@@ -94,5 +94,5 @@ func TestNoCommandVotesWithoutTheMemory(t *testing.T) {
 	})
 	alice.runAsMember(c.endpointAt(n), 4, "the transactions from "+first.String(), "node",
 		"replace",
-		"--old", n.ID, "--submit")
+		"--old", n.ID, "--vote")
 }

@@ -245,5 +245,5 @@ func TestAlertsAndRootsOnTheLedger(t *testing.T) {
 
 	memory := follow.MemoryIn(alice.dir()).File()
 	fixture.Write(t, memory, strings.Replace(string(fixture.File(t, memory)), `"index": `, `"index": 1`, 1))
-	alice.run(4, "put a good copy of it there", "follow", at.url, "--service-cert", at.cert, "--to", "copy")
+	alice.run(4, "put a good copy of it there", "follow", at.url, "--service-cert", at.cert, "--into", "copy")
 }

@@ -63,7 +63,7 @@ func TestARecoveryBesideTheRunningService(t *testing.T) {
 
 	bob.runAsMember(one, 0, "Open", "gov", "new", "trigger_ledger_chunk", "--vote")
 	alice.verifyOwnProof()
-	carol.run(0, "", "follow", one.url, "--service-cert", one.cert, "--to", "copy", "--once",
+	carol.run(0, "", "follow", one.url, "--service-cert", one.cert, "--into", "copy", "--once",
 		"--allow", "virtual")
 	carol.startFollower(both)
 	carol.verifyOwnProof()

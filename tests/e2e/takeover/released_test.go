@@ -98,7 +98,7 @@ func TestReleasedCCF7IsVerifiedTakenOverBackedUpAndFollowed(t *testing.T) {
 	last := s.Written()[len(s.Written())-1].ID
 	feed := filepath.Join(t.TempDir(), "feed")
 	mustOutput(t, "follow", fixture.Must(n.URL())(t), "--service-cert", s.CertFile(), "--once",
-		"--to", t.TempDir(), "--feed", feed, "--allow", "virtual")
+		"--into", t.TempDir(), "--feed", feed, "--allow", "virtual")
 	fixture.Contains(t, fixture.File(t, feed), `"`+r.writes[1].String()+`"`, `"`+last.String()+`"`)
 
 	files := n.Files()

@@ -83,9 +83,8 @@ func (s *service) measureWrites(ctx context.Context) error {
 	var result struct {
 		PerSecond float64 `json:"per_second"`
 	}
-	// The program may be of an earlier release, so the flags have their earlier names.
 	err = s.query(ctx, &result, words("bench /app/notes/{n} --duration 2s --connections 8"+put+
-		" --user-cert dave_cert.pem --user-key dave_privk.pem --output json")...)
+		" --cert dave_cert.pem --key dave_privk.pem --output json")...)
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
-	"maps"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -162,7 +161,6 @@ func (p *page) writeCommands(root *cobra.Command) {
 	}
 	shared := findSharedFlags(commands)
 	p.writeSharedFlags(root, shared)
-	p.writeEarlierNames(commands)
 	for _, c := range commands {
 		p.writeCommand(c, shared)
 	}
@@ -218,18 +216,6 @@ func (p *page) writeSharedFlags(root *cobra.Command, shared *pflag.FlagSet) {
 		"its other flags.\n")
 	for _, group := range cli.GroupFlags(shared, root.PersistentFlags()) {
 		p.writeFlags(strings.ToLower(group.Title), group.Flags)
-	}
-}
-
-func (p *page) writeEarlierNames(commands []*cobra.Command) {
-	p.printf("\n### Earlier names of flags\n\nThese names go on working, and help does not show them.\n")
-	p.table("command", "earlier name", "present name")
-	for _, c := range commands {
-		present := cli.EarlierFlagNames(c)
-		for _, earlier := range slices.Sorted(maps.Keys(present)) {
-			p.row(strings.TrimPrefix(c.CommandPath(), "concordat "), code("--"+earlier),
-				code("--"+present[earlier]))
-		}
 	}
 }
 
