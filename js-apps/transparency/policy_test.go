@@ -15,6 +15,7 @@ import (
 	"concordat/ledger/cose"
 	"concordat/ledger/keys"
 	"concordat/ledger/scitt"
+	"concordat/node/app/interior"
 	"concordat/node/tools/audit/issuer"
 	"concordat/tests/fixture"
 )
@@ -123,7 +124,7 @@ func TestAParameterOfAnUnusableTypeIsRefused(t *testing.T) {
 func TestAPolicyThatDoesNotLoad(t *testing.T) {
 	const apply = "export function apply() { return true }\n"
 	_, statement := signed(t)
-	load := Builtin.Native().LoadScripts
+	load := interior.Builtin(Builtin).LoadScripts
 	for script, words := range map[string]string{
 		apply + "var a = “b”":              "line 2, column 9: SyntaxError",
 		apply + "var least = missing":      "line 2, column 13: ReferenceError",

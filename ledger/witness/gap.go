@@ -22,9 +22,6 @@ type Successor struct {
 	edges     merkle.Edges
 }
 
-// Heir is the name that Successor was released under.
-type Heir = Successor
-
 // NewSuccessor verifies the JSON receipt of a service's first own transaction. edges are what the
 // service says about earlier ones. They count only as far as they lead to this receipt.
 func NewSuccessor(text, serviceCert []byte, edges merkle.Edges) (*Successor, error) {

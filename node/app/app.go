@@ -89,14 +89,6 @@ func (a *App) addEndpoint(e *endpoint, opts []Option) {
 	a.endpoints = append(a.endpoints, e)
 }
 
-// Host returns what the node offers to applications that use the node's own packages. Other
-// applications do not need it.
-func (a *App) Host() native.Host { return a.host }
-
-// Dynamic adds endpoints that are in the store instead of the program. They win over those of
-// Handle.
-func (a *App) Dynamic(d frontend.Dynamic) { a.dynamic = d }
-
 // GenesisClaims binds a claims digest to the first transaction of a service that a node with this
 // application founds, as Ctx.SetClaims does for other transactions. The receipt then proves with
 // what the service began.

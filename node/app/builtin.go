@@ -24,7 +24,7 @@ type Builtin struct {
 	// receipts (Ctx.COSESignatures).
 	NamesReceipts bool
 	// Build runs on each node for each change of the settings, which the index outlasts. So it
-	// starts no goroutines. It cannot use App.Dynamic or App.GenesisClaims.
+	// starts no goroutines. It cannot use package custom or App.GenesisClaims.
 	Build func(*App) error
 }
 
@@ -32,13 +32,13 @@ type Builtin struct {
 func Offer(name string, builtins ...Builtin) {
 	list := make(native.Builtins, len(builtins))
 	for i, b := range builtins {
-		list[i] = b.Native()
+		list[i] = b.toNative()
 	}
 	os.Exit(runCommandLine(name, nil, list...))
 }
 
-// Native returns the application in the node's form, for tests that start nodes themselves.
-func (b Builtin) Native() native.Builtin {
+// toNative returns the application in the node's form.
+func (b Builtin) toNative() native.Builtin {
 	if b.ParseSettings == nil {
 		b.ParseSettings = refuseSettings
 	}
@@ -48,7 +48,7 @@ func (b Builtin) Native() native.Builtin {
 		Build: Build(func(a *App) error {
 			err := b.Build(a)
 			if err == nil && (a.dynamic != nil || a.genesisClaims != nil) {
-				err = errors.New("a built-in application has neither Dynamic nor GenesisClaims")
+				err = errors.New("a built-in application has neither custom endpoints nor GenesisClaims")
 			}
 			return err
 		}),

@@ -134,10 +134,6 @@ func (c *Ctx) ViewAt(seqno ledger.Seqno) (ledger.View, bool) {
 // COSESignatures returns issuer and subject of this service's COSE signatures.
 func (c *Ctx) COSESignatures() (issuer, subject string) { return c.host.COSE() }
 
-// Frontend returns the request in the form of the node's own packages, for applications that use
-// them. Others do not need it.
-func (c *Ctx) Frontend() *frontend.Context { return c.fc }
-
 // openTable implements Tx with the request's own transaction.
 func (c *Ctx) openTable(name string) (*kv.Map, error) {
 	if err := checkNameReadable(name); err != nil {

@@ -10,6 +10,7 @@ import (
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/cose"
 	"concordat/node/app"
+	"concordat/node/app/interior"
 	"concordat/node/serve/http/frontend"
 )
 
@@ -37,7 +38,7 @@ type signedAction struct {
 // signing. If the body is not signed, the next policy is tried.
 func (r *Registry) Signed(msgType string) app.Policy {
 	return app.Custom(policyName, func(c *app.Ctx) (*app.Caller, error) {
-		id, err := r.host.Policies[policyName].Authenticate(c.Frontend())
+		id, err := r.host.Policies[policyName].Authenticate(interior.Request(c))
 		if err != nil {
 			return nil, err
 		}
@@ -76,7 +77,7 @@ func (r *Registry) Record(c *app.Ctx) error {
 		Action string `json:"action_name"`
 		Format string `json:"format"`
 		User   string `json:"user_id"`
-	}{c.Method() + " " + c.Frontend().Endpoint.FullPath(), "JSON", caller.ID}
+	}{c.Method() + " " + interior.Request(c).Endpoint.FullPath(), "JSON", caller.ID}
 	signed, isSigned := caller.Extra.(signedAction)
 	if isSigned {
 		info.Format = "COSE"
@@ -92,7 +93,7 @@ func (r *Registry) Record(c *app.Ctx) error {
 	if err != nil {
 		return err
 	}
-	tx := c.Frontend().Tx()
+	tx := interior.Request(c).Tx()
 	tx.Map(r.auditInfoTable).Put(tables.Z8, row)
 	tx.Map(r.auditInputTable).Put(tables.Z8, body)
 	return nil
@@ -111,7 +112,7 @@ func (r *Registry) checkAndRecordAction(c *app.Ctx, a signedAction) error {
 		return invalidInputError("Header parameter %smsg.created_at is too large: it is a number of seconds since 1970", headerPrefix)
 	}
 	recent := tables.Bytes{Name: r.recentActionsTable}
-	tx := c.Frontend().Tx()
+	tx := interior.Request(c).Tx()
 	key := fmt.Sprintf(`"%010d:%s"`, a.createdAt, a.digest.Hex())
 	if recent.Has(tx, key) {
 		return invalidInputError("Action was already applied")

@@ -18,6 +18,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/kv"
 	"concordat/node/app"
+	"concordat/node/app/interior"
 	"concordat/node/serve/http/frontend"
 )
 
@@ -46,14 +47,14 @@ func (r *Registry) Install(c *app.Ctx, body []byte) error {
 	for _, m := range b.Modules {
 		sources[m.Name] = []byte(m.Module)
 	}
-	code, err := api.Compile(c.Context(), sources, r.jsApp.Options(c.Frontend()).Limits)
+	code, err := api.Compile(c.Context(), sources, r.jsApp.Options(interior.Request(c)).Limits)
 	if err != nil {
 		if c.Context().Err() != nil {
 			return err
 		}
 		return invalidInputError("%s", err)
 	}
-	r.storeBundle(c.Frontend().Tx(), b, code)
+	r.storeBundle(interior.Request(c).Tx(), b, code)
 	return nil
 }
 
@@ -82,7 +83,7 @@ func (r *Registry) storeBundle(tx *kv.Tx, b *Bundle, code map[string][]byte) {
 // checkPathConflicts refuses endpoints that could never answer, because the program has its own
 // endpoint on every path that they match.
 func (r *Registry) checkPathConflicts(c *app.Ctx, b *Bundle) error {
-	for _, own := range compiledEndpoints(c.Frontend()) {
+	for _, own := range compiledEndpoints(interior.Request(c)) {
 		t, err := frontend.CompileTemplate(own.Path)
 		if err != nil {
 			return err
@@ -214,7 +215,7 @@ func (r *Registry) Installed(c *app.Ctx) (*Bundle, error) {
 	b := &Bundle{
 		Metadata: Metadata{map[string]map[string]json.RawMessage{}}, Modules: []bundle.Module{},
 	}
-	tx := c.Frontend().Tx()
+	tx := interior.Request(c).Tx()
 	tx.Map(r.tables.Endpoints).ForEach(func(k, v []byte) bool {
 		verb, path, _ := strings.Cut(string(k), " ")
 		if b.Metadata.Endpoints[path] == nil {
@@ -238,7 +239,7 @@ func (r *Registry) Installed(c *app.Ctx) (*Bundle, error) {
 
 // Module returns the source of an installed module. Its name may have the leading slash or not.
 func (r *Registry) Module(c *app.Ctx, name string) (source string, ok bool) {
-	text, ok := c.Frontend().Tx().Map(r.tables.Modules).Get([]byte("/" +
+	text, ok := interior.Request(c).Tx().Map(r.tables.Modules).Get([]byte("/" +
 		strings.TrimPrefix(name, "/")))
 	return string(text), ok
 }

@@ -11,6 +11,7 @@ import (
 	"concordat/js-apps/api"
 	"concordat/ledger/base/jsondoc"
 	"concordat/node/app"
+	"concordat/node/app/interior"
 )
 
 // RuntimeOptions bound each call of an installed endpoint.
@@ -35,7 +36,7 @@ func defaultRuntimeOptions() RuntimeOptions {
 // Options returns the limits in force.
 func (r *Registry) Options(c *app.Ctx) (RuntimeOptions, error) {
 	o := defaultRuntimeOptions()
-	row, ok := c.Frontend().Tx().Map(r.tables.Options).Get(tables.Z8)
+	row, ok := interior.Request(c).Tx().Map(r.tables.Options).Get(tables.Z8)
 	if !ok {
 		return o, nil
 	}
@@ -98,7 +99,7 @@ func (r *Registry) PatchOptions(c *app.Ctx, patch []byte) (RuntimeOptions, error
 	if err != nil {
 		return o, err
 	}
-	c.Frontend().Tx().Map(r.tables.Options).Put(tables.Z8, row)
+	interior.Request(c).Tx().Map(r.tables.Options).Put(tables.Z8, row)
 	return o, nil
 }
 

@@ -25,6 +25,7 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/node/app"
+	"concordat/node/app/interior"
 	"concordat/node/host/budget"
 	"concordat/node/serve/endpoints/js"
 	"concordat/node/serve/endpoints/native"
@@ -88,7 +89,7 @@ func New(a *app.App, o Options) (*Registry, error) {
 		},
 		auditInputTable: ns + "audit.input", auditInfoTable: ns + "audit.info",
 		recentActionsTable: ns + "recent_actions",
-		moduleOrderTable:   ns + "modules_order", host: a.Host(),
+		moduleOrderTable:   ns + "modules_order", host: interior.Host(a),
 	}
 	r.restrict = func(table string) Restriction { return restrictTable(o, table) }
 	apps := api.NewApps()
@@ -101,7 +102,7 @@ func New(a *app.App, o Options) (*Registry, error) {
 		Host: host, Apps: apps,
 		Tables: r.tables, Restrict: r.restrict, Overrides: compiledEndpoints,
 	})
-	a.Dynamic(r)
+	interior.SetDynamic(a, r.jsApp)
 	return r, nil
 }
 
@@ -137,16 +138,6 @@ func restrictTable(o Options, table string) Restriction {
 func compiledEndpoints(c *frontend.Context) []frontend.Endpoint {
 	actor, _ := c.Frontend.Actor("app") // c may be no request, and the routes are cached
 	return actor.Endpoints
-}
-
-// Routes implements frontend.Dynamic.
-func (r *Registry) Routes(c *frontend.Context) (*frontend.Routes, error) {
-	return r.jsApp.Routes(c)
-}
-
-// Document implements frontend.Dynamic.
-func (r *Registry) Document(c *frontend.Context, paths map[string]map[string]any) error {
-	return r.jsApp.Document(c, paths)
 }
 
 // invalidInputError returns a 400 with the code InvalidInput.

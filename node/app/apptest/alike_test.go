@@ -10,6 +10,7 @@ import (
 
 	"concordat/node/app"
 	"concordat/node/app/apptest"
+	"concordat/node/app/interior"
 	"concordat/tests/fixture"
 )
 
@@ -44,7 +45,7 @@ func TestEachObserverSeesItsOwnLeaks(t *testing.T) {
 		}},
 		{1, "in rows", func(c *app.Ctx, s string) error { return rows.Put(c, "k", long(s, 1)) }},
 		{1, "a response", func(c *app.Ctx, s string) error { return app.Errorf(400, "", "%s", long(s, 500)) }},
-		{1, "a log line", func(_ *app.Ctx, s string) error { built.Host().Log.Info(s); return nil }},
+		{1, "a log line", func(_ *app.Ctx, s string) error { interior.Host(built).Log.Info(s); return nil }},
 		{2, "a body", func(_ *app.Ctx, s string) error { return app.Errorf(400, rand.Text(), "%s", s) }},
 		{2, "a status", func(_ *app.Ctx, s string) error {
 			if s == "1" {

@@ -7,18 +7,8 @@
 package main
 
 import (
-	"os"
-
+	"concordat/node/app"
 	"concordat/node/host/builtins"
-	"concordat/node/host/run"
 )
 
-func main() {
-	p := run.Process{
-		Name: "concordat-node", Stdout: os.Stdout, Stderr: os.Stderr, Getenv: os.Getenv,
-	}
-	for _, b := range builtins.All() {
-		p.Builtins = append(p.Builtins, b.Native())
-	}
-	os.Exit(p.Main(os.Args[1:]))
-}
+func main() { app.Offer("concordat-node", builtins.All()...) }

@@ -5,6 +5,7 @@ import (
 
 	"concordat/node"
 	"concordat/node/app"
+	"concordat/node/app/interior"
 	"concordat/node/host/builtins"
 	"concordat/tests/apps/gologging"
 )
@@ -22,7 +23,7 @@ func withProgram(o node.Options) node.Options {
 		o.App = app.Build(gologging.Build)
 	case Builtins:
 		for _, b := range builtins.All() {
-			o.Builtins = append(o.Builtins, b.Native())
+			o.Builtins = append(o.Builtins, interior.Builtin(b))
 		}
 	default:
 		o.AppEndpoints, o.App = benchEndpoints(), newHistoricalApp

@@ -18,6 +18,7 @@ import (
 	"concordat/ledger/cose"
 	"concordat/ledger/keys"
 	"concordat/node/app"
+	"concordat/node/app/interior"
 	"concordat/node/client"
 	"concordat/node/serve/auth/policy"
 	"concordat/tests/fixture"
@@ -31,7 +32,7 @@ func addRevocationEndpoints(a *app.App) {
 	a.Handle("GET", "/go/routes", func(c *app.Ctx) error {
 		var routes []string
 		for _, name := range []string{"node", "gov", "app"} {
-			actor, _ := c.Frontend().Frontend.Actor(name)
+			actor, _ := interior.Request(c).Frontend.Actor(name)
 			for _, e := range actor.Endpoints {
 				routes = append(routes, e.Verb+" /"+name+e.Path)
 			}
@@ -39,7 +40,7 @@ func addRevocationEndpoints(a *app.App) {
 		return c.JSON(routes)
 	}, app.ReadOnly(), app.Auth(app.NoAuth))
 	careless := app.Custom("careless", func(c *app.Ctx) (*app.Caller, error) {
-		if c.Frontend().Session.PeerDER == nil {
+		if interior.Request(c).Session.PeerDER == nil {
 			return nil, app.Deny("no certificate")
 		}
 		return &app.Caller{ID: "a"}, nil

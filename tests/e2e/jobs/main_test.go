@@ -16,6 +16,7 @@ import (
 
 	"concordat/ledger/txtime"
 	"concordat/node/app"
+	"concordat/node/app/interior"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
@@ -76,7 +77,7 @@ func countRun(c *app.Ctx) error {
 
 // recordFalseTime writes what a primary with a false clock would.
 func recordFalseTime(c *app.Ctx) error {
-	txtime.Record(c.Frontend().Tx(), numberParam(c, "at"))
+	txtime.Record(interior.Request(c).Tx(), numberParam(c, "at"))
 	return nil
 }
 
