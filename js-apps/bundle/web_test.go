@@ -5,9 +5,10 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"concordat/js-apps/apptest"
 	"concordat/js-apps/bundle"
+	"concordat/node/tools/develop/testbed"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/sample"
 )
 
 // webApp has more properties at the top level and in its endpoint, and a library.
@@ -27,7 +28,7 @@ func TestAnEndpointOverridesTheChoiceOfWebGlobals(t *testing.T) {
 		{"", "", "undefined"}, {withWeb, "", "function"}, {"", withWeb, "function"},
 		{withWeb, withoutWeb, "undefined"}, {withoutWeb, withWeb, "function"},
 	} {
-		got := apptest.New(t, webApp(c[0], c[1], "")).Do(apptest.Request{Method: "GET", Target: "/"})
+		got := sample.Start(t, webApp(c[0], c[1], "")).Do(new(testbed.Caller), "GET", "/", "")
 		fixture.Equal(t, got.Text(), c[2], c)
 	}
 	const bad = `"web_globals": "yes",`

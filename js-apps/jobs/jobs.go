@@ -150,9 +150,6 @@ func (j Job) IsPending(tx *kv.Tx) bool {
 // Remove takes the job out of its table.
 func (j Job) Remove(tx *kv.Tx) { removeRow(tx, j.table, j.Key) }
 
-// Postpone records a failure, in a transaction that has the time now.
-func (j Job) Postpone(tx *kv.Tx, now int64) { j.moveToRetries(tx, now) }
-
 // moveToRetries returns the key of the retry.
 func (j Job) moveToRetries(tx *kv.Tx, now int64) []byte {
 	j.Remove(tx)

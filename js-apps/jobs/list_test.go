@@ -26,7 +26,7 @@ func TestAnIDOutlastsFailures(t *testing.T) {
 	released := Job{Due: 9e9, Path: "/b", Failures: 3}.Insert(tx) // as 0.4.0 stored a retry
 	for _, table := range []string{Table, RetriesTable} {
 		failing, _ := Next(tx, table, nil)
-		failing.Postpone(tx, 100)
+		failing.moveToRetries(tx, 100)
 	}
 	ids, cursors := list(Query{})
 	fixture.SlicesEqual(t, ids, []ID{first, released, equal})
@@ -47,7 +47,7 @@ func TestAnIDOutlastsFailures(t *testing.T) {
 	for range 2 { // equal jobs that fail in one millisecond stay two
 		fixture.Equal(t, job.Insert(tx), first, "the id of an equal job that is gone")
 		failing, _ := Next(tx, Table, nil)
-		failing.Postpone(tx, 100)
+		failing.moveToRetries(tx, 100)
 	}
 	fixture.Equal(t, tx.Map(RetriesTable).Size(), 2)
 }

@@ -37,7 +37,7 @@ func (r Reason) encode() []byte {
 	return padding.JSON(text, reasonBytes)
 }
 
-// PostponeFor is Postpone, and keeps the reason.
+// PostponeFor records a failure and its reason, in a transaction that has the time now.
 func (j Job) PostponeFor(tx *kv.Tx, now int64, why Reason) {
 	tx.Map(ReasonsTable).Put(j.moveToRetries(tx, now), why.encode())
 }

@@ -7,10 +7,12 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/js-apps/apptest"
+	"concordat/governance/tables"
 	"concordat/js-apps/bundle"
 	"concordat/node/tools/develop/dev/sourcemap"
+	"concordat/node/tools/develop/testbed"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/sample"
 )
 
 // sources returns the modules of an application, as in a deployment.
@@ -34,14 +36,17 @@ func TestTracesOfTheEngine(t *testing.T) {
 		if _, err := os.Stat(filepath.Join(app, "dist")); err == nil {
 			dir = filepath.Join(app, "dist")
 		}
-		a := apptest.New(t, os.DirFS(dir))
-		r := a.Do(apptest.Request{
-			Method: "POST", Target: "/order", Body: `{"item":"tea","count":3}`,
-		})
-		if r.Error == nil || r.Error.Details == nil || r.Error.Details.Trace == nil {
-			t.Fatalf("%s: no trace: %+v", app, r.Response)
+		a := sample.Start(t, os.DirFS(dir))
+		a.Put(tables.JSRuntimeOptions, string(tables.Z8), `{"return_exception_details": true}`)
+		r := a.Expect(new(testbed.Caller), 500, "POST", "/order", `{"item":"tea","count":3}`)
+		var failure struct {
+			Error struct{ Details []struct{ Trace string } }
 		}
-		got := strings.TrimSpace(sourcemap.Load(app, sources(t, app)).Trace(*r.Error.Details.Trace))
+		if fixture.Decode(t, r.Body, &failure); len(failure.Error.Details) != 1 {
+			t.Fatalf("%s: no trace: %s", app, r.Body)
+		}
+		trace := failure.Error.Details[0].Trace
+		got := strings.TrimSpace(sourcemap.Load(app, sources(t, app)).Trace(trace))
 		want := []string{
 			"at " + functions[0] + " (testdata/shop/ts/stock.ts:13:",
 			"at " + functions[1] + " (testdata/shop/ts/shop.ts:12:",

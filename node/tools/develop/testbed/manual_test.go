@@ -1,4 +1,4 @@
-package apptest_test
+package testbed_test
 
 import (
 	"fmt"
@@ -6,14 +6,17 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"concordat/js-apps/apptest"
+	"concordat/node/tools/develop/testbed"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/sample"
 	"concordat/tests/manual"
 )
 
+var anonymous = new(testbed.Caller)
+
 // manualApp deploys the examples of a page of the manual as they are printed. Each function in
 // parameters gets a route of its name, followed by those parameters of the path.
-func manualApp(t *testing.T, page string, parameters map[string]string) *apptest.App {
+func manualApp(t *testing.T, page string, parameters map[string]string) *sample.App {
 	var module string
 	for _, block := range strings.Split(manual.Read(t, page).Text, "```js\n")[1:] {
 		code, _, _ := strings.Cut(block, "```")
@@ -24,14 +27,14 @@ func manualApp(t *testing.T, page string, parameters map[string]string) *apptest
 		endpoints = append(endpoints, fmt.Sprintf(`"/%s%s": {"post": {"js_module": "m.js",
 			"js_function": %[1]q, "mode": "readwrite", "authn_policies": []}}`, function, path))
 	}
-	return apptest.New(t, fstest.MapFS{
+	return sample.Start(t, fstest.MapFS{
 		"app.json": {Data: []byte(`{"endpoints": {` + strings.Join(endpoints, ",") + `}}`)},
 		"src/m.js": {Data: []byte(module)},
 	})
 }
 
 // putOrders stores orders of one customer, without any index, and returns their ids.
-func putOrders(a *apptest.App, count int) (ids []string) {
+func putOrders(a *sample.App, count int) (ids []string) {
 	for n := range count {
 		ids = append(ids, fmt.Sprintf("%03d", n))
 		a.Put("orders", ids[n], fmt.Sprintf(`{"customer":"ann","id":%q}`, ids[n]))
@@ -40,13 +43,13 @@ func putOrders(a *apptest.App, count int) (ids []string) {
 }
 
 // listOrders follows next through all pages, and returns the ids of their orders.
-func listOrders(t *testing.T, a *apptest.App) (ids []string) {
+func listOrders(t *testing.T, a *sample.App) (ids []string) {
 	for target := "/list"; ; {
 		var page struct {
 			Orders []struct{ ID string }
 			Next   string
 		}
-		response := a.Do(apptest.Request{Method: "POST", Target: target})
+		response := a.Do(anonymous, "POST", target, "")
 		fixture.Decode(t, []byte(response.Text()), &page)
 		for _, order := range page.Orders {
 			ids = append(ids, order.ID)
@@ -68,7 +71,7 @@ func TestTheManualOfTables(t *testing.T) {
 		"list": "", "put": "/{id}", "newest": "/{customer}", "migrate": "", "erase": "/{customer}",
 	})
 	call := func(target, body string) string {
-		return a.Do(apptest.Request{Method: "POST", Target: target, Body: body}).Text()
+		return a.Do(anonymous, "POST", target, body).Text()
 	}
 	ids := putOrders(a, 150)
 	fixture.SlicesEqual(t, listOrders(t, a), ids)

@@ -1,4 +1,4 @@
-package apptest
+package testbed_test
 
 import (
 	"testing"
@@ -6,17 +6,21 @@ import (
 	"time"
 
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/sample"
 )
 
-// newTimedApp returns an application that evaluates the body of a request.
-func newTimedApp(t *testing.T) (app *App, eval func(method, code string) string) {
+// startEvaluator returns an application that evaluates the body of a request. Only its GET has
+// indexed_maps.
+func startEvaluator(t *testing.T) (app *sample.App, eval func(method, code string) string) {
 	const run = `"js_module": "m.js", "js_function": "run", "authn_policies": []`
-	app = New(t, fstest.MapFS{
+	app = sample.Start(t, fstest.MapFS{
 		"app.json": {Data: []byte(`{"endpoints": {
-			"/run": {"post": {"mode": "readwrite", ` + run + `}, "get": {"mode": "readonly", ` + run + `}},
+			"/run": {"post": {"mode": "readwrite", ` + run + `},
+				"get": {"mode": "readonly", "indexed_maps": ["m"], ` + run + `}},
 			"/job": {"post": {"mode": "readwrite", "js_module": "m.js", "js_function": "job",
 				"authn_policies": ["scheduler"]}}}}`)},
 		"src/m.js": {Data: []byte(`const { now, schedule } = concordat, loadedAt = now();
+			const index = globalThis.concordat?.index;
 			export function run(request) {
 				try { return { body: String(eval(request.body.text())) } } catch (e) { return { body: String(e) } }
 			}
@@ -25,35 +29,43 @@ func newTimedApp(t *testing.T) (app *App, eval func(method, code string) string)
 			}`)},
 	})
 	return app, func(method, code string) string {
-		return app.Do(Request{Method: method, Target: "/run", Body: code}).Text()
+		return app.Do(anonymous, method, "/run", code).Text()
 	}
 }
 
-func TestTimeAndJobs(t *testing.T) {
-	app, eval := newTimedApp(t)
-	runJobsAt := func(millis int64) (done []bool) {
-		app.SetTime(time.UnixMilli(millis))
-		for _, run := range app.RunJobs() {
-			fixture.Equal(t, run.Text(), "scheduler")
+func TestOnlyAnEndpointWithIndexedMapsLoadsWithTheIndex(t *testing.T) {
+	_, eval := startEvaluator(t)
+	fixture.Equal(t, eval("GET", "typeof index.getSeqnos"), "function")
+	fixture.Equal(t, eval("POST", "typeof index"), "undefined")
+}
+
+func TestAnAttestationReachesTheVerifier(t *testing.T) {
+	_, eval := startEvaluator(t)
+	fixture.Contains(t,
+		eval("GET", "snp_attestation.verifySnpAttestation(new ArrayBuffer(1184), new ArrayBuffer(1))"),
+		"Attestation version is 0")
+}
+
+func TestAFailedJobRunsAgainAfterItsBackoff(t *testing.T) {
+	app, eval := startEvaluator(t)
+	start := app.Now()
+	runJobsAfter := func(millis time.Duration) (done []bool) {
+		for _, run := range fixture.Must(app.SetTime(start.Add(millis * time.Millisecond)))(t) {
 			done = append(done, run.Done)
 		}
 		return done
 	}
-	app.SetTime(time.UnixMilli(1000))
-	fixture.Equal(t, eval("GET", "now()")+eval("POST", "now()"), "10001000")
-	fixture.Equal(t, app.Head().Seqno, 0, "asking is no write")
-	eval("POST", `schedule(new Date(2000), "/job", {from: 2001})`)
-	fixture.SlicesEqual(t, runJobsAt(1999), nil)
-	fixture.SlicesEqual(t, runJobsAt(2000), []bool{false})
-	fixture.SlicesEqual(t, runJobsAt(2999), nil)
-	fixture.SlicesEqual(t, runJobsAt(3000), []bool{true})
-	fixture.SlicesEqual(t, runJobsAt(9000), nil)
-	app.SetTime(time.UnixMilli(1))
-	fixture.Equal(t, eval("GET", "[now(), loadedAt]"), "3000,3000")
+	eval("POST", `schedule(new Date(now() + 1000), "/job", {from: now() + 1001})`)
+	fixture.SlicesEqual(t, runJobsAfter(999), nil)
+	fixture.SlicesEqual(t, runJobsAfter(1000), []bool{false})
+	fixture.SlicesEqual(t, runJobsAfter(1999), nil)
+	fixture.SlicesEqual(t, runJobsAfter(2000), []bool{true})
+	fixture.SlicesEqual(t, runJobsAfter(8000), nil)
+	fixture.Equal(t, eval("POST", "now() - loadedAt"), "0", "a module's time is that of the request")
 }
 
 func TestScheduleRefuses(t *testing.T) {
-	app, eval := newTimedApp(t)
+	app, eval := startEvaluator(t)
 	for code, want := range map[string]string{
 		`schedule(1)`:                                  "Passed 1 arguments",
 		`schedule("2030-01-01", "/job")`:               "must be a Date",
@@ -74,5 +86,5 @@ func TestScheduleRefuses(t *testing.T) {
 		fixture.Contains(t, eval("POST", code), "TypeError", want)
 	}
 	fixture.Contains(t, eval("GET", `schedule(1, "/job")`), "readwrite endpoint")
-	fixture.Equal(t, app.Head().Seqno, 0)
+	fixture.Equal(t, len(fixture.Must(app.SetTime(app.Now().AddDate(0, 0, 1)))(t)), 0, "jobs")
 }
