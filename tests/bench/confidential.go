@@ -78,13 +78,15 @@ func (r *invoiceRun) measureBytes(length time.Duration) (float64, error) {
 
 func invoiceApp(setting string) func(dir string, version int) error {
 	return func(dir string, _ int) error {
-		const sample, property = invoiceSample, `"confidential": `
-		text, err := os.ReadFile(filepath.Join(sample, "app.json"))
-		if err != nil || !bytes.Contains(text, []byte(property+"true")) {
-			return errors.Join(errors.New("the invoice sample lacks the setting"), err)
+		if err := os.CopyFS(filepath.Join(dir, "src"), os.DirFS(invoiceSample+"/src")); err != nil {
+			return err
 		}
-		text = bytes.Replace(text, []byte(property+"true"), []byte(property+setting), 1)
-		return errors.Join(os.CopyFS(filepath.Join(dir, "src"), os.DirFS(filepath.Join(sample, "src"))),
-			os.WriteFile(filepath.Join(dir, "app.json"), text, 0o644))
+		main, call := filepath.Join(dir, "src", "main.js"), []byte("createApp()")
+		text, err := os.ReadFile(main)
+		if err != nil || !bytes.Contains(text, call) {
+			return errors.Join(errors.New("the invoice sample has no createApp()"), err)
+		}
+		text = bytes.Replace(text, call, []byte("createApp({confidential: "+setting+"})"), 1)
+		return os.WriteFile(main, text, 0o644)
 	}
 }

@@ -11,11 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"concordat/js-apps/bundle"
 	"concordat/ledger/answer"
 	"concordat/ledger/proof"
 	"concordat/node/app"
 	"concordat/node/client"
+	"concordat/node/tools/develop/appfolder"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 	"concordat/tests/service"
@@ -130,7 +130,8 @@ func TestOrganisations(t *testing.T) {
 }
 
 func deploy(s *service.Service, dir string) {
-	pass(s, "set_js_app", service.Args{"bundle": fixture.Must(bundle.Build(dir))(s)})
+	app := fixture.Must(new(appfolder.Reader).Read(s.Context(), dir))(s)
+	pass(s, "set_js_app", service.Args{"bundle": app})
 }
 
 func testBothPartiesGetProofs(s *service.Service, north, south bank) {

@@ -18,6 +18,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/padding"
 	"concordat/node/client"
+	"concordat/node/tools/develop/appfolder"
 	"concordat/tests/fixture"
 	"concordat/tests/robustness/oplog"
 )
@@ -49,6 +50,7 @@ const (
 func (c *consortium) addInvoices() {
 	sample, dir := filepath.Join(fixture.Root(c.t), "js-apps/invoices"), c.orgs[0].Path("../app")
 	fixture.Check(c.t, os.CopyFS(dir+"/src", os.DirFS(sample+"/src")))
+	fixture.Must(appfolder.UpdateLibrary(dir))(c.t)
 	var app, registers map[string]any
 	fixture.Decode(c.t, fixture.File(c.t, sample, "app.json"), &app)
 	fixture.Decode(c.t, fixture.File(c.t, dir, "app.json"), &registers)

@@ -145,7 +145,20 @@ for (const sample of ["invoices", "clean-room", "customers"]) {
     for (const folder of ["src", "test"]) {
       cpSync(resolve("../../js-apps", sample, folder), join(dir, folder), { recursive: true });
     }
+    execFileSync(concordat, ["app", "update", dir]);
     compile(dir);
+  });
+}
+
+for (const sample of ["invoices", "clean-room"]) {
+  test(`the sample ${sample} finds the library's types in a clone`, () => {
+    const clone = join(parent, `clone-${sample}`);
+    for (const name of ["concordat.d.ts", "types", "library", sample]) {
+      cpSync(resolve("../../js-apps", name), join(clone, name), { recursive: true });
+    }
+    rmSync(join(clone, sample, "node_modules"), { recursive: true, force: true });
+    symlinkSync(resolve("node_modules"), join(clone, sample, "node_modules"));
+    compile(join(clone, sample));
   });
 }
 

@@ -19,6 +19,7 @@ import (
 	"concordat/governance/constitution"
 	"concordat/js-apps/bundle"
 	"concordat/node/client"
+	"concordat/node/tools/develop/appfolder"
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/robustness/disk"
 	"concordat/tests/robustness/netproxy"
@@ -128,7 +129,9 @@ func (o *Options) appBuilder() func() (*bundle.Bundle, error) {
 	if o.App == "" {
 		return nil
 	}
-	return func() (*bundle.Bundle, error) { return bundle.Build(o.App) }
+	return func() (*bundle.Bundle, error) {
+		return new(appfolder.Reader).Read(context.Background(), o.App)
+	}
 }
 
 func (c *Cluster) closeNetwork() error {
@@ -237,7 +240,7 @@ func (c *Cluster) addLiveNode(n *sandbox.Node) {
 
 // Deploy deploys the current content of the app's folder by vote.
 func (c *Cluster) Deploy(ctx context.Context) error {
-	b, err := bundle.Build(c.opts.App)
+	b, err := new(appfolder.Reader).Read(ctx, c.opts.App)
 	if err != nil {
 		return err
 	}

@@ -118,6 +118,43 @@ func TestAnEditedLibraryIsNotReplaced(t *testing.T) {
 	fixture.Equal(t, len(fixture.Must(os.ReadDir(f.path("src")))(t)), 2)
 }
 
+func TestOnlyAnAppWithoutACopyGetsThisProgramsLibrary(t *testing.T) {
+	f := newFolder(t, `app.get("/a", anybody, h)`)
+	withCopy := fixture.Must(f.read(&Reader{Writes: true}))(t)
+	keys := f.path("src/concordat/keys.js")
+	fixture.Write(t, keys, string(fixture.File(t, keys))+"// a line of my own")
+	fixture.Contains(t, fixture.Must(f.read(&Reader{}))(t), "a line of my own")
+	fixture.Check(t, os.Remove(f.path("src/concordat/index.js")))
+	fixture.Fails(t, fixture.Err(f.read(&Reader{})), "concordat/index.js")
+
+	fixture.Check(t, os.Mkdir(f.path("ts"), 0o755))
+	fixture.Check(t, os.Rename(f.path("src/concordat"), f.path("ts/concordat"))) // not built yet
+	fixture.Fails(t, fixture.Err(f.read(&Reader{})), "concordat/index.js")
+
+	fixture.Check(t, os.RemoveAll(f.path("ts")))
+	fixture.Equal(t, fixture.Must(f.read(&Reader{}))(t), withCopy)
+	fixture.Equal(t, f.warnings, "")
+	fixture.Check(t, os.Remove(f.path(appFile)))
+	fixture.Equal(t, fixture.Must(f.read(&Reader{Writes: true}))(t), withCopy)
+	fixture.Equal(t, hasLibraryCopy(f.dir), false)
+
+	fixture.Write(t, f.path(appFile), `{"endpoints": {}}`)
+	fixture.Fails(t, fixture.Err(f.read(&Reader{})), "run `concordat app update")
+	fixture.Must(UpdateLibrary(f.dir))(t)
+	fixture.Must(f.read(&Reader{}))(t)
+}
+
+// An app that has the library in another folder keeps its digest.
+func TestAnAppThatImportsNoLibraryGetsNone(t *testing.T) {
+	f := newFolder(t, "")
+	fixture.Must(f.read(&Reader{Writes: true}))(t)
+	fixture.Check(t, os.Rename(f.path("src/concordat"), f.path("src/vendor")))
+	main := f.path("src/main.js")
+	fixture.Write(t, main, strings.Replace(string(fixture.File(t, main)), "./concordat/", "./vendor/", 1))
+	app := fixture.Must(f.read(&Reader{}))(t)
+	fixture.Equal(t, strings.Contains(app, `"concordat/index.js"`), false)
+}
+
 // A checkout writes the build a moment before its sources, and `npm install` follows later.
 func TestACheckedOutBuildIsNotStale(t *testing.T) {
 	dir := fixture.Tree(t, t.TempDir(), map[string]string{

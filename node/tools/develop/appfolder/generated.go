@@ -85,8 +85,12 @@ func exists(parts ...string) bool {
 func (r *Reader) readFiles(ctx context.Context, dir string) (*bundle.Bundle, error) {
 	app := readGenerated(dir, appFile)
 	hasLibrary := exists(dir, "src", library.Entry) || exists(dir, "ts", library.Entry)
-	if app.hasMark() || hasLibrary && app.content.Kind() != jsondoc.Object {
+	borrows := borrowsLibrary(dir)
+	if app.hasMark() || (hasLibrary || borrows) && app.content.Kind() != jsondoc.Object {
 		return r.generate(ctx, dir, app)
+	}
+	if borrows {
+		return nil, fmt.Errorf("%s is not generated, so the app needs its own copy of the library: run `concordat app update %s`", app.path, dir)
 	}
 	if hasLibrary {
 		r.warn(fmt.Sprintf("%s is not generated, so it may differ from the routes that the code declares: delete it, and the tools write it", app.path))
@@ -120,7 +124,7 @@ func (r *Reader) generate(ctx context.Context, dir string, app generated) (*bund
 // loadManifest returns the app of a folder's modules. Its errors name a line of the sources.
 func loadManifest(ctx context.Context, dir string,
 	measured padding.Sizes) (*bundle.Bundle, *appmanifest.Manifest, error) {
-	modules, err := bundle.ReadModules(os.DirFS(dir))
+	modules, err := readModules(dir)
 	var b *bundle.Bundle
 	if err == nil { // this says more about a syntax error than an import would
 		b, err = bundle.New([]byte(`{"endpoints":{}}`), modules)

@@ -1,8 +1,9 @@
-// library.go keeps an app's copy of the library.
+// library.go keeps an app's copy of the library, and supplies the library to an app without one.
 
 package appfolder
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"os"
@@ -14,6 +15,33 @@ import (
 	"concordat/ledger/base/foreign"
 	"concordat/ledger/base/textfile"
 )
+
+// hasLibraryCopy reports whether an app has the library's folder among its sources.
+func hasLibraryCopy(dir string) bool {
+	return exists(dir, "src", library.Folder) || exists(dir, "ts", library.Folder)
+}
+
+// borrowsLibrary reports whether an app imports the library and has no copy of it, as the samples
+// do.
+func borrowsLibrary(dir string) bool {
+	if hasLibraryCopy(dir) {
+		return false
+	}
+	// Reading the modules reports a file that cannot be read.
+	entry, _ := textfile.ReadBounded(filepath.Join(dir, "src", entryModule), bundle.MaxTotalBytes)
+	return bytes.Contains(entry, []byte("./"+library.Entry))
+}
+
+// readModules returns the modules of a folder, with this program's library if the app borrows it.
+func readModules(dir string) ([]bundle.Module, error) {
+	modules, err := bundle.ReadModules(os.DirFS(dir))
+	if err == nil && borrowsLibrary(dir) {
+		for name, source := range library.Modules() {
+			modules = append(modules, bundle.Module{Name: name, Module: source})
+		}
+	}
+	return modules, err
+}
 
 // LibraryUpdate says what UpdateLibrary has done.
 type LibraryUpdate struct {

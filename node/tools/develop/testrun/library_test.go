@@ -31,13 +31,14 @@ func TestTheLibrary(t *testing.T) {
 	fixture.Equal(t, len(results), 12)
 }
 
-// People copy the samples, so their copies of the library and their generated files are current.
+// People copy the samples, so their generated files are current. They have no copy of the library.
 func TestTheSamplesWithTheLibraryAreCurrent(t *testing.T) {
 	for _, name := range []string{"invoices", "clean-room"} {
 		dir := filepath.Join(fixture.Root(t), "js-apps", name)
 		reader := appfolder.Reader{Warn: func(warnings ...string) { t.Error(name, warnings) }}
 		b := fixture.Must(reader.Read(t.Context(), dir))(t)
 		fixture.Equal(t, library.Digest(b.Sources()), library.Digest(library.Modules()), name)
+		fixture.SlicesEqual(t, fixture.Find(t, filepath.Join(dir, "*", library.Folder)), nil, name)
 	}
 	handlers := fixture.File(t, fixture.Root(t), "js-apps/invoices/src/main.js")
 	fixture.Equal(t, strings.Count(string(handlers), "\n") <= 80, true)

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/js-apps/bundle"
+	"concordat/node/tools/develop/appfolder"
 	"concordat/tests/fixture"
 )
 
@@ -21,7 +21,7 @@ const (
 // load gives each of the app's tests more time than Load does. Under the race detector they take
 // many times as long, and on a slow machine a sample's test then needs over a minute.
 func load(t *testing.T, dir string) (*Suite, error) {
-	s, err := Load(t.Context(), dir, fixture.Must(bundle.Build(dir))(t))
+	s, err := Load(t.Context(), dir, fixture.Must(new(appfolder.Reader).Read(t.Context(), dir))(t))
 	if err != nil {
 		return nil, err
 	}
