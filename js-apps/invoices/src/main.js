@@ -1,6 +1,6 @@
 // Banks make sure that no invoice is financed twice. None learns which other bank holds an invoice.
 import { callers, createApp, refusal, t } from "./concordat/index.js";
-import * as former from "./former.js";
+import { refuseEarlierRows } from "./guard.js";
 import { INVALID_NAME, mayBeSame, nameOf, parseInvoice, settled, stemOf } from "./names.js";
 
 const app = createApp(), banks = callers({ users: true, organisations: true });
@@ -29,23 +29,24 @@ app.post(`${path}/reserve`, banks, { params, body: period, example: { seconds: 3
 app.post(`${path}/finance`, banks, { params, summary: "Finance an invoice" }, (call) => {
   const { invoice, mine, held, yours } = lookUp(call);
   if (held && (!yours || held.status === "financed")) return refuse(invoice, held, yours);
-  if (held && !held.row) former.markFinanced(held);
   holdings.put({ ...mine, status: "financed" }); // A reservation in another spelling stays.
-  addFinanced(mine.bank, 1);
+  const { bank } = mine;
+  counts.put({ bank, financed: (counts.get({ bank })?.financed ?? 0) + 1 });
   return { invoice, status: "financed", at: new Date(concordat.now()) };
 });
 
 app.events("/events", banks);
 const expire = app.job("expire", { invoice: t.text(384) }, ({ invoice }) => {
+  refuseEarlierRows(); // The job then waits for an app that can end an earlier reservation.
   const rows = settled(holdings.list({ stem: stemOf(invoice) }));
   const row = rows.find((other) => nameOf(other) === invoice);
-  if (row?.status === "reserved") holdings.delete(row);
-  const bank = row?.status === "reserved" ? row.bank : former.endReservation(invoice);
-  if (bank) concordat.events.emit(bank, { type: "expired", invoice });
+  if (row?.status !== "reserved") return;
+  holdings.delete(row);
+  concordat.events.emit(row.bank, { type: "expired", invoice });
 });
 
 app.recurring("cutoff", { cron: "0 16 * * *", time_zone: "Europe/Zurich" }, () => {
-  for (const { bank, financed } of former.takeCounts()) addFinanced(bank, financed);
+  refuseEarlierRows();
   for (const { bank, financed } of counts.list()) {
     if (financed > 0) concordat.events.emit(bank, { type: "statement", financed });
     counts.put({ bank, financed: 0 }); // A row that went and came back would show to a host.
@@ -54,27 +55,26 @@ app.recurring("cutoff", { cron: "0 16 * * *", time_zone: "Europe/Zurich" }, () =
 
 /** Finds the pledge that is most in a bank's way. @param {{caller: string, request: any}} call */
 function lookUp({ caller: bank, request }) {
-  const named = parseInvoice(request.params), all = named ? former.findPledges(named) : [];
-  if (!named || !(named.hasDomain || all.length)) throw refusal(400, "InvalidInput", INVALID_NAME);
+  refuseEarlierRows();
+  const named = parseInvoice(request.params);
+  if (!named) throw refusal(400, "InvalidInput", INVALID_NAME);
   const mine = { stem: stemOf(named.name), spelling: named.spelling, bank };
-  for (const row of settled(holdings.list({ stem: mine.stem }))) {
-    if (mayBeSame(mine.spelling, row.spelling)) all.push({ ...row, name: nameOf(row), row });
-  }
+  const all = settled(holdings.list({ stem: mine.stem }))
+    .filter((row) => mayBeSame(mine.spelling, row.spelling));
   const rival = all.find((pledge) => pledge.bank !== bank);
   const held = rival ?? all.find((pledge) => pledge.status === "financed") ?? all.at(0);
   return { invoice: named.name, mine, held, yours: held?.bank === bank || undefined };
 }
 
-/** @param {string} invoice @param {former.Pledge} held @param {true | undefined} yours */
-function refuse(invoice, { name, bank, status }, yours) {
+/**
+ * @param {string} invoice @param {ReturnType<typeof holdings.list>[number]} held
+ * @param {true | undefined} yours
+ */
+function refuse(invoice, held, yours) {
+  const { bank, status } = held, name = nameOf(held);
   if (!yours) concordat.events.emit(bank, { type: "duplicate", invoice: name });
   const message = `${invoice} is already ${status}${yours ? ", by your bank" : ""}.`;
   return refusal(409, "DuplicateInvoice", message, { yours }); // It is returned, so it commits.
-}
-
-/** @param {string} bank @param {number} n */
-function addFinanced(bank, n) {
-  counts.put({ bank, financed: (counts.get({ bank })?.financed ?? 0) + n });
 }
 
 export const { handle, manifest } = app;

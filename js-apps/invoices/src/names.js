@@ -4,8 +4,6 @@
  * @typedef {object} Invoice
  * @property {string} name the same for usual spellings: "acme.example/INV2027-42"
  * @property {string} spelling the number with its leading zeros: "INV2027-0042"
- * @property {string} formerName as the first version of this app would have stored it
- * @property {boolean} hasDomain false for a seller that only that version accepted
  */
 
 export const INVALID_NAME = "Name the seller's domain, and a number of up to 64 letters or digits.";
@@ -32,12 +30,8 @@ export function parseInvoice(params) {
       .replace(SEPARATORS, "-")
       .replace(/(?<!\d)-|-(?!\d)/g, "")
       .toUpperCase();
-    return {
-      name: `${seller}/${withoutLeadingZeros(spelling)}`,
-      spelling,
-      formerName: `${host}/${joined.toUpperCase()}`,
-      hasDomain: DOMAIN.test(seller),
-    };
+    if (!DOMAIN.test(seller)) return undefined;
+    return { name: `${seller}/${withoutLeadingZeros(spelling)}`, spelling };
   } catch {
     return undefined;
   }

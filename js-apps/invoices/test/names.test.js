@@ -77,17 +77,6 @@ test("a seller has one name, which is a domain", (service) => {
   }
 });
 
-test("the pledges of the first version count in every spelling", (service) => {
-  const south = service.user("south");
-  for (const name of ["www.acme.example/INV00042", "acme.example/20270107", "acme/9"]) {
-    service.table("pledges").set(name, { bank: "org:north", status: "financed" });
-  }
-  assert.equal(finance(south, "acme.example", "inv-43"), 200);
-  assert.equal(finance(south, "acme.example", "inv-42"), 409);
-  assert.equal(finance(south, "acme.example", "2027-1-7"), 409);
-  assert.equal(finance(south, "acme", "9"), 409);
-});
-
 test("only its holder is told whose an invoice is", (service) => {
   const path = "/app/invoices/acme.example/42";
   service.orgCaller("north", "pay1").call("POST", `${path}/finance`);

@@ -19,6 +19,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/padding"
+	"concordat/node/tools/develop/appfolder"
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
@@ -119,15 +120,19 @@ func addBank(s *service.Service, name, server string) tls.Certificate {
 	return pki.Client(s, server, root).TLS()
 }
 
+// allowSnapshots lets privateState ask for one.
+func allowSnapshots(_ int, config map[string]any) {
+	for _, i := range service.Interfaces(config) {
+		i.(map[string]any)["enabled_operator_features"] = []string{"SnapshotCreate"}
+	}
+}
+
 // These are scenarios of js-apps/invoices/test/secrets.test.js.
 func TestThreeNodesShowNoMoreThanTheAssertion(t *testing.T) {
 	s := service.Start(t, service.Options{
 		Nodes: 3, App: "js-apps/invoices", ElectionTimeout: 10 * time.Second,
-		Adjust: func(_ int, config map[string]any) {
-			for _, i := range service.Interfaces(config) {
-				i.(map[string]any)["enabled_operator_features"] = []string{"SnapshotCreate"}
-			}
-		}})
+		Adjust: allowSnapshots,
+	})
 	rival, backup := addBank(s, "rival", "pay1"), s.Backups()[0]
 	call := func(bank tls.Certificate, method, path, want string) string {
 		response := exchange(t, backup, bank, method, path)
@@ -156,7 +161,8 @@ func TestThreeNodesShowNoMoreThanTheAssertion(t *testing.T) {
 	checkReaders(t, s)
 }
 
-// checkReaders gives the padded ledger to 0.5.0, to CCF's reader, and to today's tools.
+// checkReaders gives the padded ledger to the previous release, to CCF's reader, and to today's
+// tools.
 func checkReaders(t *testing.T, s *service.Service) {
 	dir := filepath.Join(s.Leader().Dir, "ledger")
 	flags := []string{
@@ -164,7 +170,7 @@ func checkReaders(t *testing.T, s *service.Service) {
 		"--recovery-key", fixture.Save(t, "key.pem", s.Read("member0_enc_privk.pem")),
 	}
 	s.Stop()
-	released := fixture.Must(revision.Build(fixture.Root(t), revision.Fifth, "./node/cmd/concordat"))(t)
+	released := fixture.Must(revision.Build(fixture.Root(t), revision.Newest().Commit, "./node/cmd/concordat"))(t)
 	out, err := exec.Command(released, append([]string{"ledger", "verify", dir}, flags...)...).CombinedOutput()
 	fixture.Check(t, err, string(out))
 	fixture.Contains(t, out, "the ledger is valid")
@@ -184,6 +190,39 @@ func checkReaders(t *testing.T, s *service.Service) {
 		fixture.Missing(t, "the public package ccf: tests/run/ccf-python installs it")
 	}
 	drill.ValidateLedgersWithCCF(t, python, dir)
+}
+
+// The rival learns from the refusal only that there are earlier rows.
+func TestTheRefusalOfEarlierRowsIsTheSameForAllInvoices(t *testing.T) {
+	s := service.Start(t, service.Options{Nodes: 1, Adjust: allowSnapshots, App: service.WriteApp(t,
+		`{"endpoints": {"/pledge": {"post": {
+			"js_module": "m.js", "js_function": "f", "mode": "readwrite", "authn_policies": []}}}}`,
+		`export function f() {
+			const row = ccf.jsonCompatibleToBuf({bank: "org:west", status: "financed"});
+			ccf.kv.pledges.set(ccf.strToBuf("acme.example/42"), row);
+			return {statusCode: 204};
+		}`)})
+	service.Send(t, s.HTTP("user0"), "POST", s.Leader().URL+"/app/pledge", nil, "").Must(204)
+	sample := filepath.Join(fixture.Root(t), "js-apps/invoices")
+	s.Pass(service.Action{Name: "set_js_app", Args: service.Args{
+		"bundle": fixture.Must(new(appfolder.Reader).Read(t.Context(), sample))(t),
+	}})
+	rival := addBank(s, "rival", "pay1")
+	refused := func(number string) string {
+		return watch(s, func() []string {
+			responses := []string{
+				exchange(t, s.Leader(), rival, "GET", number),
+				exchange(t, s.Leader(), rival, "POST", number+"/finance"),
+			}
+			for _, response := range responses {
+				fixture.Contains(t, response, "HTTP/1.1 500", "EarlierRows", "sample of Concordat 0.7.0")
+				fixture.Equal(t, regexp.MustCompile(`org:west|acme`).FindString(response), "")
+			}
+			return responses
+		})
+	}
+	refused("41") // the first request makes the series
+	fixture.Equal(t, refused("42"), refused("43"))
 }
 
 func TestABuiltinAppCanBeConfidential(t *testing.T) {

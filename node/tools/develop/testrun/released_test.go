@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,17 +14,20 @@ import (
 	"concordat/tests/revision"
 )
 
-func extractSample(t *testing.T, commit, name, dir string) {
+// extractSample writes a sample, as a release has it, into a folder.
+func extractSample(t *testing.T, version, name, dir string) {
+	releases := revision.Releases()
+	i := slices.IndexFunc(releases, func(r revision.Release) bool { return r.Version == version })
 	out, err := exec.Command("bash", "-o", "pipefail", "-c",
 		`mkdir -p "$3"; git -C "$1" archive "$2" | tar -x -C "$3" --exclude=test`,
-		"-", fixture.Root(t), commit+":js-apps/"+name, dir).CombinedOutput()
+		"-", fixture.Root(t), releases[i].Commit+":js-apps/"+name, dir).CombinedOutput()
 	fixture.Check(t, err, string(out))
 }
 
 // releasedSample returns 0.5.0's version of a sample with one test file. Today's is in "next".
 func releasedSample(t *testing.T, name, test string) *Suite {
 	dir, root := t.TempDir(), fixture.Root(t)
-	extractSample(t, revision.Fifth, name, dir)
+	extractSample(t, "0.5.0", name, dir)
 	today := filepath.Join(root, "js-apps", name)
 	fixture.Check(t, os.CopyFS(filepath.Join(dir, "next/src"), os.DirFS(filepath.Join(today, "src"))))
 	fixture.Tree(t, dir, map[string]string{
@@ -43,45 +47,20 @@ func TestTheReleasedSamplesGaveEachSecretAway(t *testing.T) {
 	}
 }
 
-// The first version has some pledges, the second has others, and today's finds them all.
-func TestTheInvoicesOfBothReleasedVersionsAreFound(t *testing.T) {
-	for _, first := range []string{"", `take(a, "www.acme.example/0042", "finance");`} {
-		s := releasedSample(t, "invoices", header+`test("", s => {
-			const a = s.user("a"), b = s.user("b"), take = (bank, name, how) =>
-				bank.call("POST", "/app/invoices/" + name + "/" + how, {body: {seconds: 60}}).status;
-			`+first+`
-			s.deploy("second");
-			take(a, "acme.example/42", "finance");
-			take(a, "acme.example/2027-0001", "finance");
-			for (const n of ["1-07", "008"]) take(a, "acme.example/" + n, "reserve");
-			s.deploy("next");
-			assert.equal(take(b, "acme.example/8", "finance"), 409);
-			assert.equal(take(a, "acme.example/1-7", "finance"), 200);
-			assert.equal(take(a, "acme.example/2027-1", "finance"), 409);
-			s.advanceTime(86_400_000);
-			assert.deepEqual(a.events().slice(1), [
-				{type: "expired", invoice: "acme.example/8"}, {type: "statement", financed: 3}]);
-			assert.deepEqual(["42", "20270001", "1-07", "8"].map(n =>
-				take(b, "acme.example/" + n, "finance")), [409, 409, 409, 200]);
-		});`)
-		extractSample(t, revision.Sixth, "invoices", filepath.Join(s.dir, "second"))
-		r := runAll(t, s)[0]
-		fixture.Equal(t, r.Passed, true, first, r)
+func TestTheInvoiceSampleOverTheRowsOfEachRelease(t *testing.T) {
+	s := releasedSample(t, "invoices", string(fixture.File(t, "testdata/invoices/stored.test.js")))
+	for _, version := range []string{"0.4.0", "0.5.0", "0.6.0", "0.7.0"} {
+		extractSample(t, version, "invoices", filepath.Join(s.dir, version))
 	}
+	results := runAll(t, s)
+	for _, r := range results {
+		fixture.Equal(t, r.Passed, true, r)
+	}
+	fixture.Equal(t, len(results), 14)
 }
 
 func TestUpdatedSamplesFindWhatWasStored(t *testing.T) {
 	for name, steps := range map[string]string{
-		"invoices": `const take = (bank, name, how) =>
-				bank.call("POST", "/app/invoices/" + name + "/" + how, {body: {seconds: 60}}).status;
-			take(a, "www.acme.example/0042", "finance");
-			for (const n of ["1-07", "008"]) take(a, "acme.example/" + n, "reserve");
-			s.deploy("next");
-			assert.equal(take(a, "acme.example/1-7", "finance"), 200);
-			s.advanceTime(86_400_000);
-			assert.deepEqual(a.events().at(-1), {type: "statement", financed: 2});
-			assert.deepEqual(["42", "1-07", "8"].map(n => take(b, "acme.example/" + n, "finance")),
-				[409, 409, 200]);`,
 		"loans": `const ask = n => b.call("PUT", "/app/loans/" + n,
 				{body: {customer: "c", amount: 1, income: 50000}}).json().decision;
 			a.call("PUT", "/app/debts/c", {body: {debt: 900000, late_payments: 0}});
