@@ -35,13 +35,18 @@ var rooms = []struct {
 	{"ledger/base", []string{"ledger/chunk", "ledger/keys", "ledger/kv", "ledger/store"}},
 }
 
+// clusterUsers start, recover and fill a node. They build on the cluster, so the rule for its
+// folder does not hold for them.
+var clusterUsers = []string{"node/cluster/boot", "node/cluster/recovery", "node/cluster/transfer"}
+
 // builtinApps are written on the public API for applications, and on nothing else of the node.
 var builtinApps = []string{"js-apps/ledgerapp", "js-apps/transparency"}
 
 func TestRoomsImportOnlyDownwards(t *testing.T) {
 	for _, p := range packages(t) {
 		for _, rule := range rooms {
-			if !in(p.ImportPath, rule.room) {
+			isExempt := rule.room == "node/cluster" && inAny(p.ImportPath, clusterUsers)
+			if isExempt || !in(p.ImportPath, rule.room) {
 				continue
 			}
 			for _, imp := range p.Imports {

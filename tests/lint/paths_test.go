@@ -24,7 +24,7 @@ var (
 	// placeholder is the end of a path such as tests/e2e/FOLDER.
 	placeholder = regexp.MustCompile(`/[A-Z]+$`)
 	// nodeFile matches the files in a node's folder whose paths look like the repository's.
-	nodeFile = regexp.MustCompile(`^ledger/ledger_|^node/(config\.json|join_proposal\.json|service_cert\.pem|operator_privk\.pem|ledger|keyring|instruction)$|\.pid$`)
+	nodeFile = regexp.MustCompile(`^ledger/ledger_|^node/(config\.json|join_proposal\.json|service_cert\.pem|operator_privk\.pem|ledger|snapshots|keyring|instruction)$|\.pid$`)
 )
 
 // Every path that a script, the Makefile, a lint rule or a manual names exists, and so does every

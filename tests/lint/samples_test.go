@@ -12,7 +12,7 @@ import (
 // People copy samples and templates, so each has the safe settings.
 func TestSamplesAreSafeToCopy(t *testing.T) {
 	files := fixture.Must(filepath.Glob("../../js-apps/*/app.json"))(t)
-	templates := fixture.Must(filepath.Glob("../../node/tools/scaffold/templates/*/app.json.tmpl"))(t)
+	templates := fixture.Must(filepath.Glob("../../node/tools/develop/scaffold/templates/*/app.json.tmpl"))(t)
 	fixture.Equal(t, len(files) >= 4 && len(templates) >= 2, true)
 	for _, file := range append(files, templates...) {
 		var app struct {
