@@ -112,13 +112,14 @@ func encryptionKey(t testing.TB) string {
 
 // unseal does the node's part when there are enough shares.
 func (s *transcript) unseal(tx *kv.Tx, shares [][]byte, threshold int) error {
-	links, err := recoverytx.Unseal(tx, shares, threshold, func(stored ledger.Seqno) ([]byte, error) {
-		if s.lost.diskFails {
-			return nil, errors.New("the disk does not answer")
-		}
-		row, _ := s.ledger[stored-1].writes.Single(tables.HistoricalSecretTable)
-		return row, nil
-	})
+	links, err := recoverytx.Unseal(tx, shares, threshold,
+		func(stored ledger.Seqno) ([]byte, error) {
+			if s.lost.diskFails {
+				return nil, errors.New("the disk does not answer")
+			}
+			row, _ := s.ledger[stored-1].writes.Single(tables.HistoricalSecretTable)
+			return row, nil
+		})
 	if err != nil {
 		return err
 	}

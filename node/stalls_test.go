@@ -70,7 +70,9 @@ func TestAStalledNodeShedsItsUsersUnlessAllDisksAreFull(t *testing.T) {
 		{"all disks are frozen", stalled, stalled, capacity.Ample, true},
 		{"all disks are full", stalled, stalled, capacity.Reserve, false},
 	} {
-		h := consensus.Health{Own: tt.own, Peers: map[uint64]wellness.Report{2: stalled, 3: tt.peer}}
+		h := consensus.Health{
+			Own: tt.own, Peers: map[uint64]wellness.Report{2: stalled, 3: tt.peer},
+		}
 		fixture.Equal(t, shedsUsers(h, tt.space), tt.want, tt.about)
 	}
 }

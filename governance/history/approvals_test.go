@@ -101,7 +101,8 @@ func (s *successor) plant(name string, envelope []byte) {
 }
 
 func (s *successor) unseal(tx *kv.Tx) error {
-	return recoverytx.DistributeSecrets(tx, []secret.Link{{Start: 1, Secret: s.secret}}, rand.Reader)
+	return recoverytx.DistributeSecrets(tx, []secret.Link{{Start: 1, Secret: s.secret}},
+		rand.Reader)
 }
 
 func (s *successor) reopen() error {

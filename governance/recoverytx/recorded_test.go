@@ -268,11 +268,13 @@ func (r *recorded) checkGenuine(tx *kv.Tx, last *ledger.Entry) {
 		"forged": forged, "no signature": other,
 		"cut off": last.Raw[:len(last.Raw)-1], "nothing": nil,
 	} {
-		fixture.Fails(r, recoverytx.VerifyLastSignature(tx, key, raw), recoverytx.ErrForged, last.ID(),
+		fixture.Fails(r, recoverytx.VerifyLastSignature(tx, key, raw), recoverytx.ErrForged,
+			last.ID(),
 			what)
 	}
 	tx.Map(tables.PreviousRootTable).Put(tables.Z8, marshal(r.T, ledger.Digest{1}.Hex()))
-	fixture.Fails(r, recoverytx.VerifyLastSignature(tx, key, last.Raw), recoverytx.ErrForged, last.ID(),
+	fixture.Fails(r, recoverytx.VerifyLastSignature(tx, key, last.Raw), recoverytx.ErrForged,
+		last.ID(),
 		"of another ledger")
 }
 

@@ -28,7 +28,8 @@ const fenceTimeout = 30 * time.Second
 // commitFence writes once more, and waits until every node reports that write as committed. A node
 // that started from a snapshot must also have the files before it. Then all nodes have everything
 // that was committed before.
-func commitFence(ctx context.Context, t *testing.T, c *testcluster.Cluster, entries bool) ledger.TxID {
+func commitFence(ctx context.Context, t *testing.T, c *testcluster.Cluster,
+	entries bool) ledger.TxID {
 	t.Helper()
 	method, path := http.MethodPut, "/app/fence"
 	if entries {

@@ -77,7 +77,8 @@ func workspace(t *testing.T) string {
 
 // startCluster starts a service with the register app. The end of the test stops it, if the test
 // did not.
-func startCluster(t *testing.T, nodes int, change ...func(*testcluster.Options)) *testcluster.Cluster {
+func startCluster(t *testing.T, nodes int,
+	change ...func(*testcluster.Options)) *testcluster.Cluster {
 	t.Helper()
 	started := time.Now()
 	o := testcluster.Options{

@@ -83,7 +83,8 @@ func startSickService(t *testing.T) *sickService {
 		wantest.Check(t, err)
 		t.Cleanup(func() { fixture.NoError(t, hosts.Close()) })
 		s.hosts, o.Hosts, o.Bare, o.ChunkSize = hosts, hosts, true, "1MB"
-		o.ElectionTimeout, o.Adjust = testcluster.NodeElectionTimeout, testcluster.DefaultMessageTimeout
+		o.ElectionTimeout = testcluster.NodeElectionTimeout
+		o.Adjust = testcluster.DefaultMessageTimeout
 	})
 	s.users = fixture.Must(s.Users())(t)
 	t.Cleanup(s.users.Close)

@@ -33,7 +33,8 @@ func TestHealthyNodesHoldNoElection(t *testing.T) {
 	needBinary(t)
 	c := startCluster(t, 3, func(o *testcluster.Options) {
 		o.Bare, o.ChunkSize = true, "50MB"
-		o.ElectionTimeout, o.Adjust = testcluster.NodeElectionTimeout, testcluster.DefaultMessageTimeout
+		o.ElectionTimeout = testcluster.NodeElectionTimeout
+		o.Adjust = testcluster.DefaultMessageTimeout
 	})
 	primary := fixture.Must(c.WaitHealthy(t.Context()))(t)
 	before := fixture.Must(c.Network(t.Context(), primary))(t)

@@ -94,7 +94,8 @@ func awaitRange(t testing.TB, cache *historical.Cache, handle uint64, count int)
 
 // readRange fetches the first transactions, and returns what a script makes of their states. The
 // script has the default heap.
-func readRange(t testing.TB, apps *api.Apps, cache *historical.Cache, count int, use string) string {
+func readRange(t testing.TB, apps *api.Apps, cache *historical.Cache, count int,
+	use string) string {
 	awaitRange(t, cache, 1, count)
 	defer cache.Drop(1)
 	source := fmt.Sprintf(`export function f() {
