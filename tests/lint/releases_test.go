@@ -54,8 +54,14 @@ func TestTheChangelogsReleasesAgreeWithTheTable(t *testing.T) {
 func TestTheVersionsOfFeaturesAgreeWithTheTable(t *testing.T) {
 	const list, row = "governance/features/list.go", `^\t\{(\S+), "([\d.]+)",`
 	released := strings.Join(fileAt(t, revision.Newest().Commit, list), "\n")
+	table := strings.Join(fileAt(t, revision.Newest().Commit, "docs/spec/upgrade.md"), "\n")
 	for _, feature := range allMatches(t, list, row) {
-		if feature[2] != ownVersion(t) && !strings.Contains(released, feature[0]) {
+		// The release's code may have a constant for a name that its table spells out.
+		_, names, _ := strings.Cut(table, "\n| "+feature[2]+" |")
+		names, _, _ = strings.Cut(names, "\n")
+		isReleased := strings.Contains(released, feature[0]) ||
+			strings.Contains(names, "`"+strings.Trim(feature[1], `"`)+"`")
+		if feature[2] != ownVersion(t) && !isReleased {
 			t.Errorf("%s is in no release, so its version must be %s", feature[1], ownVersion(t))
 		}
 	}
