@@ -73,7 +73,7 @@ func TestTheScriptWithTheHostsFirmware(t *testing.T) {
 	fixture.Equal(t, lastLine(r), "EVERYTHING HELD, on a confidential machine. "+
 		"NOT CHECKED: a second machine joins; the boots that must fail.")
 	fixture.Contains(t, fixture.File(t, b.out, "logs", "commands.log"), "--address 127.0.0.1:"+port,
-		"--allow OutOfDate", "--ntp=127.0.0.1", "--memory=2GB", filepath.Join(b.dir, "host.fd"),
+		"--allow OutOfDate", "--ntp=127.0.0.1", "--ram=2GB", filepath.Join(b.dir, "host.fd"),
 		"--isolated -- -name 'a b'")
 	b.run(exec.CommandContext(t.Context(), script, b.dir)).Exits(2).PrintsStderr("usage: ")
 }
