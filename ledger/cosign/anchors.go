@@ -7,7 +7,6 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
-	"concordat/ledger/mldsa"
 )
 
 // Anchors are what a verifier keeps beside the certificate of the service: which nodes were trusted
@@ -20,7 +19,7 @@ type Anchors struct {
 	// Handovers are the first statement of each group of nodes, in order. A second one of the same
 	// group is its last: there are no co-signatures between it and the first one of the next group.
 	Handovers []*Signed
-	MLDSA     *mldsa.PublicKey // nil where the service has none
+	MLDSA     *MLDSAKey // nil where the service has none
 }
 
 // Limits of anchors.
@@ -101,7 +100,7 @@ func (a *Anchors) Quantum(s *Signed) error {
 	if len(s.MLDSA) == 0 {
 		return fmt.Errorf("%w: there is no ML-DSA signature", ErrRefused)
 	}
-	if !a.MLDSA.Verify(mldsaContext, message, s.MLDSA) {
+	if !a.MLDSA.verify(message, s.MLDSA) {
 		return fmt.Errorf("%w: the ML-DSA signature is not by the key %s of the anchors",
 			ErrRefused, a.MLDSA.ID())
 	}
@@ -188,6 +187,6 @@ func ParseAnchors(b []byte) (*Anchors, error) {
 		return a, nil
 	}
 	var err error
-	a.MLDSA, err = mldsa.ParsePEM([]byte(w.MLDSA))
+	a.MLDSA, err = ParseMLDSAKey([]byte(w.MLDSA))
 	return a, err
 }

@@ -11,7 +11,6 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
-	"concordat/ledger/mldsa"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )
@@ -55,7 +54,7 @@ func TestSignedRowsRoundTrip(t *testing.T) {
 	s := signedStatement(t, 7, k, k[1:])
 	s.Add(s.Signatures[0])
 	quantum := quantumKey(t)
-	s.MLDSA = fixture.Must(SignMLDSA(quantum, &s.Statement))(t)
+	s.MLDSA = fixture.Must(quantum.Sign(&s.Statement))(t)
 	row := fixture.Must(jsondoc.Marshal(s))(t)
 	back := fixture.Must(Parse(row))(t)
 	if again, err := jsondoc.Marshal(back); err != nil || !bytes.Equal(again, row) ||
@@ -214,9 +213,9 @@ func checkProof(t *testing.T, err error, want, name string) {
 	}
 }
 
-func quantumKey(t *testing.T) *mldsa.PrivateKey {
+func quantumKey(t testing.TB) *MLDSASigner {
 	t.Helper()
-	return fixture.Must(mldsa.Generate(rand.Reader))(t)
+	return fixture.Must(GenerateMLDSA(rand.Reader))(t)
 }
 
 // TestRegisterSignsOnlyCommittedRoots: a node signs only what it knows to be committed, and only
@@ -304,7 +303,7 @@ func FuzzParse(f *testing.F) {
 
 func FuzzAnchors(f *testing.F) {
 	k := newNodeKeys(f, 2)
-	quantum := fixture.Must(mldsa.Generate(rand.Reader))(f)
+	quantum := quantumKey(f)
 	known := &Anchors{Handovers: []*Signed{signedStatement(f, 7, k, k)}, MLDSA: quantum.Public()}
 	text := fixture.Must(jsondoc.Marshal(known))(f)
 	f.Add(text)

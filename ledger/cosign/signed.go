@@ -2,6 +2,7 @@ package cosign
 
 import (
 	"crypto/ecdsa"
+	"crypto/mldsa"
 	"encoding/hex"
 	"fmt"
 	"io"
@@ -11,11 +12,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
-	"concordat/ledger/mldsa"
 )
-
-// mldsaContext is the context of ML-DSA signatures.
-const mldsaContext = "concordat/cosignature/v1"
 
 // NodeSignature is a node's signature of a statement, by the key that its id names.
 type NodeSignature struct {
@@ -48,15 +45,6 @@ func statementDigest(s *Statement, key *ecdsa.PublicKey) ([]byte, error) {
 	h := keys.Hash(key.Curve).New()
 	h.Write(message)
 	return h.Sum(nil), nil
-}
-
-// SignMLDSA signs a statement with the service's ML-DSA key.
-func SignMLDSA(key *mldsa.PrivateKey, s *Statement) ([]byte, error) {
-	message, err := s.Message()
-	if err != nil {
-		return nil, err
-	}
-	return key.Sign(mldsaContext, message)
 }
 
 // Node returns the id of the node that the signature claims to be by.
@@ -207,9 +195,9 @@ func (s *Signed) setSignatures(w *wireSigned) error {
 			return fmt.Errorf("%w: its signatures are not in order of the nodes", ErrMalformed)
 		}
 	}
-	if n := len(w.MLDSA); n != 0 && n != mldsa.SignatureSize {
+	if n := len(w.MLDSA); n != 0 && n != mldsa.MLDSA65SignatureSize {
 		return fmt.Errorf("%w: its ML-DSA signature has %d bytes, not %d", ErrMalformed, n,
-			mldsa.SignatureSize)
+			mldsa.MLDSA65SignatureSize)
 	}
 	s.MLDSA = w.MLDSA
 	return nil

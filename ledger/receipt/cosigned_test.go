@@ -12,7 +12,6 @@ import (
 	"concordat/ledger/cosign"
 	"concordat/ledger/keys"
 	"concordat/ledger/merkle"
-	"concordat/ledger/mldsa"
 	"concordat/tests/fixture"
 )
 
@@ -21,7 +20,7 @@ import (
 type cosigningService struct {
 	*service
 	nodes   []*keys.PrivateKey
-	quantum *mldsa.PrivateKey
+	quantum *cosign.MLDSASigner
 	anchors *cosign.Anchors
 	signed  ledger.Seqno // where they say that the root was signed
 }
@@ -33,7 +32,7 @@ func withCosigners(t *testing.T, s *service) *cosigningService {
 	q := &cosigningService{service: s, signed: 8}
 	q.nodes = []*keys.PrivateKey{q.node, newKey(t), newKey(t)}
 	var err error
-	if q.quantum, err = mldsa.Generate(rand.Reader); err != nil {
+	if q.quantum, err = cosign.GenerateMLDSA(rand.Reader); err != nil {
 		t.Fatal(err)
 	}
 	q.cosign(t, q.nodes, q.nodes[:2], q.quantum)
@@ -45,7 +44,7 @@ func withCosigners(t *testing.T, s *service) *cosigningService {
 
 // cosign makes some nodes sign that the receipt's root was committed while a group was trusted.
 func (q *cosigningService) cosign(t *testing.T, group, by []*keys.PrivateKey,
-	quantum *mldsa.PrivateKey) {
+	quantum *cosign.MLDSASigner) {
 	t.Helper()
 	s := &cosign.Signed{Statement: cosign.Statement{Roots: []cosign.Root{{ID: ledger.TxID{
 		View: 2, Seqno: q.signed,
@@ -59,7 +58,7 @@ func (q *cosigningService) cosign(t *testing.T, group, by []*keys.PrivateKey,
 		s.Add(n)
 	}
 	var err error
-	if s.MLDSA, err = cosign.SignMLDSA(quantum, &s.Statement); err != nil {
+	if s.MLDSA, err = quantum.Sign(&s.Statement); err != nil {
 		t.Fatal(err)
 	}
 	q.json.Cosignatures = s
@@ -164,7 +163,7 @@ func TestMLDSAWithstandsABrokenCurve(t *testing.T) {
 	}
 	q.json.Components.WriteSetDigest = ledger.Digest{66}
 	q.sign(t)
-	own := fixture.Must(mldsa.Generate(rand.Reader))(t)
+	own := fixture.Must(cosign.GenerateMLDSA(rand.Reader))(t)
 	q.cosign(t, q.nodes, q.nodes, own)
 	if _, err := Verify(q.json.Marshal(), q.cert,
 		Options{Majority: true, Anchors: q.anchors}); err != nil {

@@ -102,10 +102,7 @@ var owners = map[string]string{
 	"software.sslmate.com":           "node/client/credential",
 	"golang.org/x/term":              "node/tools/cli/cmdutil",
 	"github.com/prometheus":          "node/host/metrics",
-	// One wrapper for each part that is used of circl.
-	"github.com/cloudflare/circl/sign":          "ledger/mldsa",
-	"github.com/cloudflare/circl/group":         "ledger/share",
-	"github.com/cloudflare/circl/secretsharing": "ledger/share",
+	"github.com/cloudflare/circl":    "ledger/share",
 }
 
 func TestEachDependencyHasOneOwner(t *testing.T) {

@@ -20,7 +20,7 @@ var pure = []string{
 	"ledger", "ledger/cose", "ledger/base/jsondoc", "ledger/keys", "ledger/keys/internal/p384",
 	"ledger/cosign", "ledger/txtime", "js-apps/jobs", "js-apps/erasure", "ledger/keyring",
 	"ledger/answer", "ledger/proof", "ledger/disclosure",
-	"ledger/mldsa", "ledger/merkle", "ledger/base/escape", "ledger/prefix", "ledger/receipt",
+	"ledger/merkle", "ledger/base/escape", "ledger/prefix", "ledger/receipt",
 	"ledger/sealed", "ledger/secret", "ledger/base/sha", "ledger/share", "ledger/snapshot",
 	"ledger/witness", "node/tools/follow/alert", "node/tools/follow/internal/sourceplan",
 	"consensus/core", "consensus/wellness",

@@ -9,7 +9,6 @@ import (
 	"concordat/ledger/cose"
 	"concordat/ledger/cosign"
 	"concordat/ledger/keys"
-	"concordat/ledger/mldsa"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )
@@ -19,7 +18,7 @@ type signing struct {
 	b        *testing.B
 	service  *keys.PrivateKey
 	nodes    []*keys.PrivateKey
-	quantum  *mldsa.PrivateKey
+	quantum  *cosign.MLDSASigner
 	verifier keys.Verifiers
 	seqno    uint64
 }
@@ -32,7 +31,7 @@ func newSigning(b *testing.B, n int) *signing {
 	}
 	s.service, s.nodes = s.nodes[n], s.nodes[:n]
 	var err error
-	if s.quantum, err = mldsa.Generate(rand.Reader); err != nil {
+	if s.quantum, err = cosign.GenerateMLDSA(rand.Reader); err != nil {
 		b.Fatal(err)
 	}
 	for range 100 { // a key that is used often verifies faster
@@ -92,7 +91,7 @@ func (s *signing) cosigned(majority, quantum bool) {
 		s.must(true, signed.Complete(st.Nodes))
 	}
 	if quantum {
-		_, err := cosign.SignMLDSA(s.quantum, st)
+		_, err := s.quantum.Sign(st)
 		s.must(true, err)
 	}
 	s.plain()

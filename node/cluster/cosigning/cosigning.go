@@ -27,7 +27,6 @@ import (
 	"concordat/ledger/cosign"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
-	"concordat/ledger/mldsa"
 )
 
 // Times of the rounds.
@@ -82,7 +81,7 @@ type Config struct {
 type Collector struct {
 	cfg      Config
 	wake     chan struct{}
-	mldsaKey atomic.Pointer[mldsa.PrivateKey]
+	mldsaKey atomic.Pointer[cosign.MLDSASigner]
 	peerKeys keys.Verifiers // of the other nodes
 	failed   bool           // the last round failed, so that the log has it once
 }
@@ -180,7 +179,7 @@ func (c *Collector) collectSignatures(ctx context.Context, s *cosign.Statement,
 	}
 	signed.Add(own)
 	if c.cfg.MLDSA {
-		if signed.MLDSA, err = cosign.SignMLDSA(c.mldsaKey.Load(), s); err != nil {
+		if signed.MLDSA, err = c.mldsaKey.Load().Sign(s); err != nil {
 			return nil, err
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/cosign"
 	"concordat/ledger/kv"
-	"concordat/ledger/mldsa"
 	"concordat/ledger/receipt"
 )
 
@@ -91,7 +90,7 @@ func Anchors(tx *kv.Tx) (*cosign.Anchors, error) {
 	}
 	text, ok, err := keyRow.Get(tx)
 	if err == nil && ok {
-		a.MLDSA, err = mldsa.ParsePEM([]byte(text))
+		a.MLDSA, err = cosign.ParseMLDSAKey([]byte(text))
 	}
 	return a, err
 }

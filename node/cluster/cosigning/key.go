@@ -10,7 +10,6 @@ import (
 	"concordat/ledger/base/retry"
 	"concordat/ledger/base/silence"
 	"concordat/ledger/cosign"
-	"concordat/ledger/mldsa"
 )
 
 // keyRow has the public half of the key.
@@ -57,27 +56,24 @@ func (c *Collector) ensureKey(ctx context.Context, l Ledger) error {
 }
 
 // publishedKey returns the key on the ledger, nil if there is none.
-func publishedKey(l Ledger) (*mldsa.PublicKey, error) {
+func publishedKey(l Ledger) (*cosign.MLDSAKey, error) {
 	tx := l.Begin()
 	defer tx.Release()
 	text, ok, err := keyRow.Get(tx)
 	if err != nil || !ok {
 		return nil, err
 	}
-	return mldsa.ParsePEM([]byte(text))
+	return cosign.ParseMLDSAKey([]byte(text))
 }
 
 // fetchKey asks the other nodes for the key, and counts those that did not answer.
 func (c *Collector) fetchKey(ctx context.Context,
-	published *mldsa.PublicKey) (silent int, found bool) {
+	published *cosign.MLDSAKey) (silent int, found bool) {
 	ctx, timer := silence.WithTimeout(ctx, roundTimeout)
 	defer timer.Stop()
 	silent = c.cfg.Broadcast(ctx, RequestSeed, nil, func(response []byte) {
-		if len(response) != mldsa.SeedSize {
-			return
-		}
-		key := mldsa.FromSeed([mldsa.SeedSize]byte(response))
-		if key.Public().ID() == published.ID() {
+		key, err := cosign.NewMLDSASigner(response)
+		if err == nil && key.Public().ID() == published.ID() {
 			c.mldsaKey.Store(key)
 			found = true
 			timer.Stop()
@@ -88,7 +84,7 @@ func (c *Collector) fetchKey(ctx context.Context,
 
 // makeKey publishes a new key, and then signs with it.
 func (c *Collector) makeKey(ctx context.Context, l Ledger) error {
-	key, err := mldsa.Generate(c.cfg.Random)
+	key, err := cosign.GenerateMLDSA(c.cfg.Random)
 	if err != nil {
 		return err
 	}
@@ -111,8 +107,7 @@ func (c *Collector) Seed() []byte {
 	if key == nil {
 		return nil
 	}
-	seed := key.Seed()
-	return seed[:]
+	return key.Seed()
 }
 
 // commitWaitTimeout is how long a node waits to learn that a root is committed. It learns that at

@@ -8,13 +8,12 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/cosign"
-	"concordat/ledger/mldsa"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )
 
 // anchorsFile writes anchors with one group of nodes, and an ML-DSA key unless it is nil.
-func anchorsFile(t *testing.T, group *cosign.Signed, key *mldsa.PublicKey) string {
+func anchorsFile(t *testing.T, group *cosign.Signed, key *cosign.MLDSAKey) string {
 	t.Helper()
 	return fixture.Save(t, "anchors.json",
 		fixture.Must((&cosign.Anchors{Handovers: []*cosign.Signed{group},
@@ -36,7 +35,7 @@ func twoNodes(t *testing.T) *cosign.Signed {
 // An auditor got anchors before the service had an ML-DSA key. They stay valid, and a key that only
 // the newer file vouches for is not accepted.
 func TestAFirstMLDSAKeyHasToBeNamed(t *testing.T) {
-	key := fixture.Must(mldsa.Generate(rand.Reader))(t)
+	key := fixture.Must(cosign.GenerateMLDSA(rand.Reader))(t)
 	group, id := twoNodes(t), key.Public().ID()
 	old, newer := anchorsFile(t, group, nil), anchorsFile(t, group, key.Public())
 	for _, c := range []struct {

@@ -18,7 +18,6 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/cosign"
-	"concordat/ledger/mldsa"
 	"concordat/ledger/receipt"
 	"concordat/node/client/credential"
 	"concordat/node/tools/audit/receiptfile"
@@ -414,7 +413,7 @@ func readAnchors(name string) (*cosign.Anchors, error) {
 		return nil, usage("%s: %w", name, err)
 	}
 	anchors, err := cosign.ParseAnchors(text)
-	if errors.Is(err, cosign.ErrMalformed) || errors.Is(err, mldsa.ErrKey) {
+	if errors.Is(err, cosign.ErrMalformed) || errors.Is(err, cosign.ErrMLDSAKey) {
 		err = usage("%s: %w", name, err)
 	}
 	return anchors, err
