@@ -3,8 +3,9 @@ package jsondoc
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
-	"reflect"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
+	"errors"
 	"strings"
 )
 
@@ -29,45 +30,33 @@ func (o *Opaque) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
+// The types of rows and of applications are written for encoding/json, so its rules hold for null,
+// omitempty, bytes and errors.
+var (
+	writeOptions = jsonv2.JoinOptions(json.DefaultOptionsV1(), jsontext.EscapeForHTML(false))
+	readOptions  = jsonv2.JoinOptions(json.DefaultOptionsV1(),
+		jsonv2.MatchCaseInsensitiveNames(false))
+)
+
+// needlessEscapes is for stored data: keys of tables and digests depend on these bytes. No option
+// of the encoder gives them, because in a json.RawMessage or the result of a MarshalJSON these
+// three escapes are written out and all others stay. The first pair skips an escaped backslash.
+var needlessEscapes = strings.NewReplacer(
+	`\\`, `\\`, `\u2028`, "\u2028", `\u2029`, "\u2029", `\ufffd`, "\ufffd")
+
 // MarshalInOrder writes v compactly, with fields and members in the order of encoding/json (structs
 // as declared, maps sorted). It escapes only what JSON demands. Use it instead of Marshal for types
 // whose fields are already in the wanted order.
 func MarshalInOrder(v any) ([]byte, error) {
-	var buf bytes.Buffer
-	enc := json.NewEncoder(&buf)
-	enc.SetEscapeHTML(false)
-	if err := enc.Encode(v); err != nil {
+	b, err := jsonv2.Marshal(v, writeOptions)
+	if err != nil {
 		return nil, err
 	}
-	return undoNeedlessEscapes(bytes.TrimSuffix(buf.Bytes(), []byte("\n"))), nil
-}
-
-// undoNeedlessEscapes writes out the characters that encoding/json escapes without need: U+2028,
-// U+2029, and U+FFFD for bytes that are not UTF-8.
-func undoNeedlessEscapes(b []byte) []byte {
-	if !bytes.Contains(b, []byte(`\u`)) {
-		return b
+	if bytes.Contains(b, []byte(`\u`)) {
+		b = []byte(needlessEscapes.Replace(string(b)))
 	}
-	out := make([]byte, 0, len(b))
-	for i := 0; i < len(b); i++ {
-		if b[i] != '\\' {
-			out = append(out, b[i])
-			continue
-		}
-		if i+6 <= len(b) {
-			if c, needless := needlessEscapes[string(b[i:i+6])]; needless {
-				out, i = append(out, c...), i+5
-				continue
-			}
-		}
-		// an escape has at least two bytes; keeps "\\u2028" apart from "\u2028"
-		out = append(out, b[i], b[i+1])
-		i++
-	}
-	return out
+	return b, nil
 }
-
-var needlessEscapes = map[string]string{`\u2028`: "\u2028", `\u2029`: "\u2029", `\ufffd`: "\ufffd"}
 
 // Marshal writes v as the native writer does: compact, keys in byte order,
 // numbers in canonical form.
@@ -88,63 +77,48 @@ func Canonical(b []byte) ([]byte, error) {
 	return doc.Canonical().Append(nil), nil
 }
 
-// Unmarshal reads b into v, a pointer to a type with json tags. Unlike
-// encoding/json it takes member names literally, so that {"Status":…} is not
-// taken for {"status":…}.
+// Unmarshal reads b into v, a pointer to a type with json tags. It accepts the documents that Parse
+// accepts. Unlike encoding/json it takes member names literally, so that {"Status":…} is not taken
+// for {"status":…}. An Opaque or a json.RawMessage gets its value as Value.Append writes it.
 func Unmarshal(b []byte, v any) error {
-	doc, err := Parse(b)
+	text, err := normalize(b)
 	if err != nil {
 		return err
 	}
-	if text, ok := v.(*string); ok && doc.kind == String { // constitutions are long
-		*text, _ = doc.Str()
-		return nil
-	}
-	t := reflect.TypeOf(v)
-	if t == nil || t.Kind() != reflect.Pointer {
-		return fmt.Errorf("jsondoc: want a pointer, not %v", t)
-	}
-	return json.Unmarshal(pruneUnknownMembers(doc, t.Elem()).Append(nil), v)
+	return jsonv2.Unmarshal(text, v, readOptions)
 }
 
-var unmarshalerType = reflect.TypeFor[json.Unmarshaler]()
-
-// pruneUnknownMembers keeps only the members that t names exactly.
-func pruneUnknownMembers(v Value, t reflect.Type) Value {
-	for t.Kind() == reflect.Pointer {
-		t = t.Elem()
+// normalize returns a document as Parse and Value.Append rewrite it. Package jsontext gives the
+// same bytes for an ordinary one, without building a tree. Parse decides about the others: it has
+// CCF's errors, and of two objects with one name it takes the last, where v2 would merge them.
+func normalize(b []byte) ([]byte, error) {
+	if jsonv2.Unmarshal(b, new(ordinary)) == nil {
+		return jsontext.AppendFormat(nil, b)
 	}
-	if reflect.PointerTo(t).Implements(unmarshalerType) {
-		return v
+	doc, err := Parse(b)
+	if err != nil {
+		return nil, err
 	}
-	switch {
-	case t.Kind() == reflect.Struct && v.kind == Object:
-		return pruneObject(v, t)
-	case t.Kind() == reflect.Map && v.kind == Object:
-		for i := range v.members {
-			v.members[i].Value = pruneUnknownMembers(v.members[i].Value, t.Elem())
-		}
-	case (t.Kind() == reflect.Slice || t.Kind() == reflect.Array) && v.kind == Array:
-		for i := range v.items {
-			v.items[i] = pruneUnknownMembers(v.items[i], t.Elem())
-		}
-	}
-	return v
+	return doc.Append(nil), nil
 }
 
-func pruneObject(v Value, t reflect.Type) Value {
-	fields := make(map[string]reflect.Type, t.NumField())
-	for i := range t.NumField() {
-		f := t.Field(i)
-		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		fields[name] = f.Type
-	}
-	kept := make([]Member, 0, len(v.members))
-	for _, m := range v.members {
-		if ft, known := fields[m.Name]; known {
-			kept = append(kept, Member{Name: m.Name, Value: pruneUnknownMembers(m.Value, ft)})
+// ordinary accepts valid JSON that repeats no name, and keeps the limits of Parse.
+type ordinary struct{}
+
+var errTooDeep = errors.New("nested too deeply")
+
+// UnmarshalJSONFrom checks depth and numbers. The decoder checks the rest.
+func (*ordinary) UnmarshalJSONFrom(d *jsontext.Decoder) error {
+	for {
+		token, err := d.ReadToken()
+		if token.Kind() == jsontext.KindNumber {
+			_, err = token.Float()
+		}
+		switch {
+		case err != nil || d.StackDepth() == 0:
+			return err
+		case d.StackDepth() > MaxDepth:
+			return errTooDeep
 		}
 	}
-	v.members = kept
-	return v
 }

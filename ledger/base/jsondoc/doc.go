@@ -3,7 +3,7 @@
 //
 // Native code writes objects compactly, with keys in byte order. The constitution writes them in
 // the order in which its JavaScript built them. Text is UTF-8 as it is: only control characters,
-// quotes and backslashes are escaped. Go's own encoder escapes more, so it cannot be used alone.
+// quotes and backslashes are escaped.
 //
 // The package is pure.
 package jsondoc

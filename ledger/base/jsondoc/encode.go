@@ -1,10 +1,10 @@
 package jsondoc
 
 import (
+	"encoding/json/jsontext"
 	"math"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 )
 
 // Append writes v compactly, the members of objects in their order.
@@ -48,42 +48,11 @@ func (v Value) appendObject(dst []byte) []byte {
 	return append(dst, '}')
 }
 
-const hexDigits = "0123456789abcdef"
-
 // AppendString writes a JSON string as both writers do: short escapes where they exist, \u00xx for
 // other control characters, everything else as it is. Bytes that are not UTF-8 become U+FFFD.
 func AppendString(dst []byte, s string) []byte {
-	dst = append(dst, '"')
-	for {
-		n := plainPrefixLen(s)
-		dst, s = append(dst, s[:n]...), s[n:]
-		switch {
-		case s == "":
-			return append(dst, '"')
-		case s[0] < utf8.RuneSelf:
-			dst, s = appendEscape(dst, s[0]), s[1:]
-		default:
-			r, size := utf8.DecodeRuneInString(s)
-			dst, s = utf8.AppendRune(dst, r), s[size:]
-		}
-	}
-}
-
-// plainPrefixLen counts the leading bytes that are ASCII and need no escape.
-func plainPrefixLen(s string) int {
-	for i := range len(s) {
-		if c := s[i]; c < ' ' || c >= utf8.RuneSelf || c == '"' || c == '\\' {
-			return i
-		}
-	}
-	return len(s)
-}
-
-func appendEscape(dst []byte, c byte) []byte {
-	if i := strings.IndexByte("\"\\\b\f\n\r\t", c); i >= 0 {
-		return append(dst, '\\', `"\bfnrt`[i])
-	}
-	return append(dst, '\\', 'u', '0', '0', hexDigits[c>>4], hexDigits[c&15])
+	dst, _ = jsontext.AppendQuote(dst, s) // its only error reports that replacement
+	return dst
 }
 
 // canonicalNumber rewrites a literal as the native writer would after reading it. Integers of 64
