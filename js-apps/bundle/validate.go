@@ -3,6 +3,7 @@ package bundle
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"maps"
@@ -183,36 +184,17 @@ func checkTemplateUnique(shapes map[string]string, verb, route string) error {
 	return nil
 }
 
-// findDuplicateMember returns the name of a member that appears twice in one object of JSON text.
+// findDuplicateMember returns the path of a member that appears twice in one object of valid JSON.
 func findDuplicateMember(text []byte) string {
-	d := json.NewDecoder(bytes.NewReader(text))
-	return findDuplicateInValue(d, "")
-}
-
-// findDuplicateInValue reads one value. The text is valid JSON, whose depth was bounded when it was
-// parsed.
-func findDuplicateInValue(d *json.Decoder, path string) string {
-	token, _ := d.Token()
-	if token != json.Delim('{') && token != json.Delim('[') {
-		return ""
-	}
-	seen := map[string]bool{}
-	for d.More() {
-		where := path
-		if token == json.Delim('{') {
-			key, _ := d.Token()
-			name, _ := key.(string)
-			if where = strings.TrimPrefix(path+" "+strconv.Quote(name), " "); seen[name] {
-				return where
-			}
-			seen[name] = true
-		}
-		if twice := findDuplicateInValue(d, where); twice != "" {
-			return twice
+	_, err := jsontext.NewDecoder(bytes.NewReader(text), jsontext.AllowInvalidUTF8(true)).ReadValue()
+	var path []string
+	if at, ok := errors.AsType[*jsontext.SyntacticError](err); ok &&
+		errors.Is(err, jsontext.ErrDuplicateName) {
+		for name := range at.JSONPointer.Tokens() {
+			path = append(path, strconv.Quote(name))
 		}
 	}
-	_, _ = d.Token()
-	return ""
+	return strings.Join(path, " ")
 }
 
 // propertyRule validates one property of an endpoint. Unknown properties are accepted, as in
