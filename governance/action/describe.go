@@ -3,6 +3,8 @@ package action
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"fmt"
 	"strings"
 	"time"
@@ -209,13 +211,11 @@ func (v Args) clippedJSON(name string) string {
 	if name == "" {
 		what = map[string]any(v)
 	}
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	if e.Encode(what) != nil {
+	text, err := jsonv2.Marshal(what, json.DefaultOptionsV1(), jsontext.EscapeForHTML(false))
+	if err != nil {
 		return "?"
 	}
-	return Clip(strings.TrimSpace(b.String()))
+	return Clip(string(text))
 }
 
 // describeCert returns whose certificate an argument is.

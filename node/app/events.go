@@ -1,8 +1,9 @@
 package app
 
 import (
-	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"net/http"
 	"slices"
 	"time"
@@ -18,17 +19,15 @@ func (c *Ctx) Emit(account string, value any, keep time.Duration) error {
 	if c.sequenced || c.endpoint.mode != frontend.ReadWrite {
 		return errf("only the handler of an endpoint that writes can emit an event")
 	}
-	var encoded bytes.Buffer
-	encoder := json.NewEncoder(&encoded)
-	encoder.SetEscapeHTML(false)
-	if err := encoder.Encode(value); err != nil {
+	encoded, err := jsonv2.Marshal(value, json.DefaultOptionsV1(), jsontext.EscapeForHTML(false))
+	if err != nil {
 		return err
 	}
 	now, err := c.Now()
 	if err != nil {
 		return err
 	}
-	err = events.Emit(c.fc.Tx(), account, bytes.TrimSpace(encoded.Bytes()), now, keep)
+	err = events.Emit(c.fc.Tx(), account, encoded, now, keep)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,8 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 
 	"concordat/ledger/base/jsondoc"
@@ -64,11 +66,5 @@ func (Verifier) Verify(e *attest.Evidence) (*attest.Claims, error) {
 
 // marshalCanonical encodes the quote as CCF does: members in order, no spaces.
 func (q *quote) marshalCanonical() ([]byte, error) {
-	var buf bytes.Buffer
-	enc := json.NewEncoder(&buf)
-	enc.SetEscapeHTML(false)
-	if err := enc.Encode(q); err != nil {
-		return nil, err
-	}
-	return bytes.TrimSuffix(buf.Bytes(), []byte("\n")), nil
+	return jsonv2.Marshal(q, json.DefaultOptionsV1(), jsontext.EscapeForHTML(false))
 }
