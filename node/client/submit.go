@@ -2,12 +2,12 @@ package client
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/http"
 	"strings"
 	"time"
+	"uuid"
 )
 
 // CallOption changes one call.
@@ -119,14 +119,5 @@ func hasControl(text string) bool {
 }
 
 // NewKey returns an idempotency key of the kind that Submit chooses, for a program that wants to
-// store it before the call.
-func NewKey() string { return newUUIDv7(time.Now()) }
-
-// newUUIDv7 returns a key with a time (RFC 9562), so that the service can tell if it has expired.
-func newUUIDv7(now time.Time) string {
-	var b [10]byte
-	rand.Read(b[:])
-	b[0], b[2] = 0x70|b[0]&0x0f, 0x80|b[2]&0x3f // version and variant
-	ms := now.UnixMilli()
-	return fmt.Sprintf("%08x-%04x-%x-%x-%x", ms>>16, ms&0xffff, b[:2], b[2:4], b[4:])
-}
+// store it before the call. It is a UUIDv7, by whose time the service can tell if it has expired.
+func NewKey() string { return uuid.NewV7().String() }

@@ -238,11 +238,13 @@ func TestMistakesAreNotSent(t *testing.T) {
 }
 
 func TestKeysAreUUIDv7(t *testing.T) {
-	now := time.UnixMilli(0x017f22e279b0)
-	key := newUUIDv7(now)
-	fixture.Equal(t, fixture.Must(filepath.Match("017f22e2-79b0-7???-[89ab]???-????????????", key))(t),
-		true, key)
-	fixture.Equal(t, key == newUUIDv7(now), false)
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(time.UnixMilli(0x017f22e279b0)))
+		key := NewKey()
+		const form = "017f22e2-79b0-7???-[89ab]???-????????????"
+		fixture.Equal(t, fixture.Must(filepath.Match(form, key))(t), true, key)
+		fixture.Equal(t, key == NewKey(), false)
+	})
 }
 
 func TestPagesStayWithTheService(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"time"
+	"uuid"
 
 	"concordat/tests/bench/page"
 	"concordat/tests/bench/peers"
@@ -63,17 +63,12 @@ func (r sectionRun) compareKeyed(g *costRatio) error {
 	return r.compareLoad(g, plain, pair[1], keyedRequest)
 }
 
-func newUUIDv7() string {
-	ms, random := time.Now().UnixMilli(), rand.Uint64()
-	return fmt.Sprintf("%08x-%04x-7000-8%03x-%012x", ms>>16, ms&0xffff, random&0xfff, random>>16)
-}
-
 // keyedRequest has a new key.
 func keyedRequest(conn, i int) []byte {
 	return fmt.Appendf(nil, "POST /app/bench-keyed/%d HTTP/1.1\r\nhost: bench\r\n"+
 		"x-concordat-wait: committed+receipt;idempotent\r\n"+
 		"idempotency-key: %s\r\ncontent-length: %d\r\n\r\n%s",
-		peers.Key(conn, i), newUUIDv7(), valueSize, benchValue)
+		peers.Key(conn, i), uuid.NewV7(), valueSize, benchValue)
 }
 
 // writeKeyed sends at least so many writes with a key.

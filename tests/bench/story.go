@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"sync/atomic"
 	"time"
+	"uuid"
 
 	"concordat/ledger/answer"
 	"concordat/node/tools/develop/load"
@@ -95,7 +96,7 @@ var lastInvoice atomic.Int64
 
 // financeRequest has the headers that the libraries send with a write.
 func financeRequest(seller int) []byte {
-	key := newUUIDv7()
+	key := uuid.NewV7().String()
 	return fmt.Appendf(nil, "POST /app/invoices/acme%d.example/INV-%d/finance HTTP/1.1\r\n"+
 		"host: bench\r\nidempotency-key: %s\r\nx-concordat-attempt: %s\r\n"+
 		"x-concordat-wait: %s;idempotent\r\nx-concordat-header-limit: 4096\r\n\r\n",
