@@ -17,7 +17,7 @@ import (
 	"sync"
 	"time"
 
-	"concordat/ledger/base/dial"
+	"concordat/node/client/connection"
 )
 
 // Limits for requesting evidence.
@@ -77,7 +77,7 @@ func (d *attestingDialer) dialTLS(ctx context.Context, network, address string) 
 		ctx, cancel = context.WithTimeout(ctx, d.handshakeTimeout)
 		defer cancel()
 	}
-	return dial.Handshake(ctx, plain, d.conf, (&url.URL{Host: address}).Hostname())
+	return connection.Handshake(ctx, plain, d.conf, (&url.URL{Host: address}).Hostname())
 }
 
 func peerKey(conn *tls.Conn) []byte {

@@ -20,7 +20,7 @@ import (
 
 	"golang.org/x/net/proxy"
 
-	"concordat/ledger/base/dial"
+	"concordat/node/client/connection"
 	"concordat/node/client/shortcut"
 )
 
@@ -41,7 +41,7 @@ func dialNode(ctx context.Context, network, address string) (net.Conn, error) {
 		return nil, errors.New("HTTPS_PROXY: want http://HOST:PORT") // it may have a password
 	}
 	if via == nil || isLoopback(target.Hostname()) {
-		return dial.Context(ctx, network, address)
+		return connection.Open(ctx, network, address)
 	}
 	ctx, cancel := context.WithTimeout(ctx, silenceTimeout)
 	defer cancel()
@@ -64,7 +64,7 @@ func dialTLS(ctx context.Context, conf *tls.Config, network, address string) (*t
 	if err != nil {
 		return nil, err
 	}
-	return dial.Handshake(ctx, conn, conf, (&url.URL{Host: address}).Hostname())
+	return connection.Handshake(ctx, conn, conf, (&url.URL{Host: address}).Hostname())
 }
 
 func dialProxy(ctx context.Context, via *url.URL, address string) (net.Conn, error) {
@@ -72,11 +72,11 @@ func dialProxy(ctx context.Context, via *url.URL, address string) (net.Conn, err
 	if port == "" {
 		return dialSOCKS(ctx, via, address)
 	}
-	conn, err := dial.Context(ctx, "tcp",
+	conn, err := connection.Open(ctx, "tcp",
 		net.JoinHostPort(via.Hostname(), cmp.Or(via.Port(), port)))
 	if err == nil && via.Scheme == "https" {
 		conf := &tls.Config{MinVersion: tls.VersionTLS12}
-		conn, err = dial.Handshake(ctx, conn, conf, via.Hostname())
+		conn, err = connection.Handshake(ctx, conn, conf, via.Hostname())
 	}
 	if err != nil {
 		return nil, err
@@ -94,7 +94,7 @@ func dialProxy(ctx context.Context, via *url.URL, address string) (net.Conn, err
 }
 
 func dialSOCKS(ctx context.Context, via *url.URL, address string) (net.Conn, error) {
-	d, _ := proxy.FromURL(via, dial.Dialer{}) // nil for an unknown scheme
+	d, _ := proxy.FromURL(via, connection.Dialer(connection.Open)) // nil for an unknown scheme
 	socks, ok := d.(proxy.ContextDialer)
 	if !ok {
 		return nil, errors.New("want http://, https:// or socks5://")

@@ -118,10 +118,13 @@ func TestEachDependencyHasOneOwner(t *testing.T) {
 	}
 }
 
-// light lists packages that auditors embed, and packages that they must not reach, even indirectly.
+// light lists packages that users embed, and packages that they must not reach, even indirectly.
 var light = map[string][]string{
 	"ledger/receipt": {"go.etcd.io/raft", "net/http", "github.com/cockroachdb/pebble", "modernc.org"},
 	"ledger/audit":   {"go.etcd.io/raft", "net/http", "github.com/cockroachdb/pebble", "modernc.org"},
+	// Its cache of names belongs in no user's program.
+	"node/client":          {"concordat/ledger/base/dial"},
+	"node/client/attested": {"concordat/ledger/base/dial"},
 	// Tells a history without running scripts again. Its package replay, which runs them, is as
 	// heavy as they are.
 	"governance/history": {"go.etcd.io/raft", "net/http", "github.com/cockroachdb/pebble", "modernc.org"},

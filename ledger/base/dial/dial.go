@@ -1,4 +1,5 @@
-// Package dial makes all network connections of nodes, followers and commands.
+// Package dial makes the network connections of nodes, followers and commands. The client library
+// does not import it, so that other programs get no cache of names.
 //
 // A name is resolved in the background, under a deadline of its own. So a caller that gives up
 // finds the answer at its next attempt. The last answer stays in use while lookups fail or take
@@ -11,7 +12,6 @@ package dial
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"net"
 	"net/http"
 	"net/netip"
@@ -70,29 +70,6 @@ func splitName(address string) (host, port string) {
 		return "", port
 	}
 	return strings.ToLower(host), port
-}
-
-// TLS connects to HOST:PORT, and shakes hands.
-func TLS(ctx context.Context, conf *tls.Config, address string) (*tls.Conn, error) {
-	conn, err := Context(ctx, "tcp", address)
-	if err != nil {
-		return nil, err
-	}
-	host, _, _ := net.SplitHostPort(address) // it was dialled
-	return Handshake(ctx, conn, conf, cmp.Or(conf.ServerName, host))
-}
-
-// Handshake secures a connection to a host, and closes it if that fails.
-func Handshake(ctx context.Context, conn net.Conn, conf *tls.Config,
-	host string) (*tls.Conn, error) {
-	conf = conf.Clone()
-	conf.ServerName = host
-	secured := tls.Client(conn, conf)
-	if err := secured.HandshakeContext(ctx); err != nil {
-		_ = conn.Close() // the handshake's error is the cause
-		return nil, err
-	}
-	return secured, nil
 }
 
 // NewTransport returns a transport with the settings of http.DefaultTransport, which include the

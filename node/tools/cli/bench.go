@@ -21,6 +21,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/base/textfile"
 	"concordat/node/client"
+	"concordat/node/client/connection"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/develop/load"
 )
@@ -236,7 +237,7 @@ func (f *benchFlags) openConnections(ctx context.Context,
 		all.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
-			conn, err := dial.TLS(ctx, conf, address)
+			conn, err := connection.OpenTLS(ctx, conf, address)
 			if err != nil {
 				errs[i] = err
 				return

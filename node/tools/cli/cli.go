@@ -12,8 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"concordat/ledger/base/dial"
 	evidence "concordat/node/attest"
 	"concordat/node/attest/platform"
+	"concordat/node/client/connection"
 	"concordat/node/host/docref"
 	"concordat/node/serve/endpoints/native"
 	"concordat/node/tools/cli/attest"
@@ -98,6 +100,7 @@ func Main(args []string, std Stdio, env func(string) string) int {
 
 // Main runs one command line and returns its exit code.
 func (p Program) Main(args []string, std Stdio, env func(string) string) int {
+	connection.Use(dial.Context) // followers and commands outlast a name server that fails
 	std = std.Escaped()
 	out := &cmdutil.StickyErrWriter{Writer: std.Out}
 	std.Out = out

@@ -18,9 +18,9 @@ import (
 	"sync"
 	"time"
 
-	"concordat/ledger/base/dial"
 	"concordat/ledger/base/retry"
 	"concordat/node/client"
+	"concordat/node/client/connection"
 	"concordat/node/cluster/boot"
 )
 
@@ -88,7 +88,7 @@ func handOver(ctx context.Context, nodeDir, address string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
-	conn, err := dial.TLS(ctx, settings, address)
+	conn, err := connection.OpenTLS(ctx, settings, address)
 	if err != nil {
 		return err
 	}
