@@ -190,13 +190,16 @@ tagged = $(sort $(addprefix ./,$(dir $(shell git grep -lE '^//go:build .*\b$(1)\
 # The linters need compiled packages, and in this workspace they take those of the tests.
 LINT_WORK = .cache/staticcheck/go.work
 WITH_ENGINE = GOWORK="$(CURDIR)/$(LINT_WORK)"
+# go fix checks the Go files that were added after this commit.
+BEFORE_GO_FIX := 705d594f1d42561ee3e04c7bdb96314c1930658f
 
-lint: need-staticcheck ## gofmt, go vet (with the tags nodeonly and ego too, which needs a C compiler), staticcheck; import rules are a test in tests/lint
+lint: need-staticcheck ## gofmt, go vet (with the tags nodeonly and ego too, which needs a C compiler), go fix for new files, staticcheck; import rules are a test in tests/lint
 	@bad=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$bad" ] || { echo "gofmt these: $$bad" >&2; exit 1; }
 	@GO=$(GO) bash tests/run/workspace >$(LINT_WORK)
 	$(WITH_ENGINE) $(GO) vet -tags integration ./...
 	$(WITH_ENGINE) CGO_ENABLED=1 $(GO) vet -tags ego $(call tagged,ego)
 	$(WITH_ENGINE) $(GO) vet -tags nodeonly $(call tagged,nodeonly)
+	$(WITH_ENGINE) GO=$(GO) bash tests/run/go-fix $(BEFORE_GO_FIX)
 	$(WITH_ENGINE) $(STATICCHECK) -tags integration ./...
 
 lint-modules: need-staticcheck ## go vet and staticcheck in the folders that are modules of their own
