@@ -27,7 +27,7 @@ func (a *App) ReadAtMost(path string, limit int) ([]byte, error) {
 	return textfile.ReadBounded(path, limit)
 }
 
-// ReadText is like ReadInput for a text, in whatever encoding it was saved.
+// ReadText is like ReadInput for a text, which it returns in UTF-8.
 func (a *App) ReadText(path string) ([]byte, error) { return a.readDecoded(path, textfile.Decode) }
 
 // ReadJSON is like ReadInput for a JSON document. Plain UTF-8 comes back byte for byte.
@@ -78,8 +78,13 @@ func readPassphraseFile(name string) (phrases [][]byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	// a passphrase may have any bytes, and no error shows one
-	for line := range bytes.Lines(textfile.DecodeLenient(b)) {
+	// Other bytes count as they are, for stored data: a key may be encrypted under any bytes.
+	if text, err := textfile.Decode(b); err == nil {
+		b = text
+	} else if errors.Is(err, textfile.ErrNoMark) {
+		return nil, fmt.Errorf("--%s: %s: %w", passphraseFlag, name, err)
+	}
+	for line := range bytes.Lines(b) {
 		if line = bytes.TrimRight(line, "\r\n"); len(line) > 0 {
 			phrases = append(phrases, line)
 		}

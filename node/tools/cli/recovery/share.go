@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/ledger/base/escape"
-	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/ledger/share"
 	"concordat/node/client"
@@ -279,12 +278,12 @@ func verifyShare(plain, commitments []byte, id string) (checked bool, err error)
 
 // readShare reads a share that was decrypted elsewhere.
 func (a app) readShare(path string) ([]byte, error) {
-	text, err := a.ReadInput(path)
+	text, err := a.ReadText(path)
 	if err != nil {
 		return nil, fmt.Errorf("--share: %w", err)
 	}
 	// Azure answers in base64url; the errors show nothing of a secret
-	encoded := strings.NewReplacer("-", "+", "_", "/", "=", "").Replace(string(textfile.DecodeLenient(text)))
+	encoded := strings.NewReplacer("-", "+", "_", "/", "=", "").Replace(string(text))
 	plain, err := base64.RawStdEncoding.DecodeString(strings.TrimSpace(encoded))
 	if err != nil {
 		return nil, cmdutil.Usagef("--share: want base64 of the opened share")

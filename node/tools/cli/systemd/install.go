@@ -75,10 +75,12 @@ func (a app) runInstall(ctx context.Context, f *installFlags, files []string) er
 	}
 	if f.envFile != "" {
 		text, err := textfile.ReadBounded(f.envFile, textfile.MaxTextSize)
+		if err == nil {
+			f.backup.Environment, err = textfile.Decode(text)
+		}
 		if err != nil {
 			return fmt.Errorf("--env-file: %w", err)
 		}
-		f.backup.Environment = textfile.DecodeLenient(text)
 	}
 	var archives []*units.Archive
 	for _, name := range files {
