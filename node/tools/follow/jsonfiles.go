@@ -24,7 +24,10 @@ func ReadUntrusted[T any](path string, parse func([]byte) (*T, error)) (*T, erro
 	if err != nil {
 		return nil, err
 	}
-	v, err := parse(textfile.DecodeLenient(text))
+	if text, err = textfile.Decode(text); err != nil {
+		return nil, fmt.Errorf("%s: %w: %w", path, witness.ErrMalformed, err)
+	}
+	v, err := parse(text)
 	if _, syntax := errors.AsType[*json.SyntaxError](err); syntax {
 		_, cause := textfile.DecodeJSON(text)
 		err = fmt.Errorf("%w: %w", witness.ErrMalformed, cmp.Or(cause, err))
