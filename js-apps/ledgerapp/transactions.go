@@ -24,7 +24,7 @@ type collectionView struct {
 
 // appendEntry reads nothing that later entries change, so that writers do not conflict.
 func appendEntry(c *app.Ctx, in appendRequest) (*appendAnswer, error) {
-	if in.Contents == nil || !utf8.Valid(c.Body()) { // decoding has replaced what is not UTF-8
+	if in.Contents == nil || !utf8.Valid(c.Body()) { // decoding also takes UTF-16
 		return nil, invalidInput(`The body must be {"contents": TEXT}, in UTF-8.`)
 	}
 	if len(in.PreHooks)+len(in.PostHooks) > 0 {

@@ -1,10 +1,11 @@
 package proof
 
 import (
-	"bytes"
 	"slices"
+	"unicode/utf8"
 
 	"concordat/ledger/base/jsondoc"
+	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 )
 
@@ -17,8 +18,9 @@ func IsCosignedReceipt(file []byte) bool { return isReceiptWith(file, "cosignatu
 
 // isReceiptWith is IsBareReceipt, but allows more members.
 func isReceiptWith(file []byte, more ...string) bool {
-	doc, err := jsondoc.Parse(bytes.TrimPrefix(file, []byte("\ufeff")))
-	if err != nil {
+	text, _ := textfile.Decode(file) // without a text there is no JSON
+	doc, err := jsondoc.Parse(text)
+	if err != nil || !utf8.Valid(file) { // UTF-16 is not bare
 		return isBareCOSE(file)
 	}
 	for _, step := range doc.Get("proof").Items() {

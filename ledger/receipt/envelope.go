@@ -30,7 +30,8 @@ var azureNames = map[string]string{
 // errNotReady: the envelope has no receipt yet.
 var errNotReady = errors.New("the service had no receipt yet when it answered: ask it again")
 
-// JSON reports whether a receipt is JSON, and returns its text, whatever encoding it was saved in.
+// JSON reports whether a receipt is JSON, and returns its text. Binary tensors may follow JSON in
+// UTF-8.
 func JSON(b []byte) ([]byte, bool) {
 	text := bytes.TrimSpace(b)
 	if len(text) > 0 && text[0] == '{' && (len(text) == 1 || text[1] != 0) {

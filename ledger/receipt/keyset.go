@@ -28,13 +28,15 @@ func ParseKeys(b []byte) (list []*ecdsa.PublicKey, err error) {
 	if len(b) > MaxKeySet {
 		return nil, fmt.Errorf("%d bytes are more than the limit of %d", len(b), MaxKeySet)
 	}
+	saved, notText := textfile.Decode(b) // DER and CBOR are no texts
 	if text, ok := JSON(b); ok {
 		list, err = parseJWKSet(text)
 	} else if key, notDER := keys.ParseSPKI(b); notDER == nil {
 		list = append(list, key)
-	} else if list = parsePEMKeys(textfile.DecodeLenient(b)); list == nil && len(b) > 0 &&
-		isCBORList(b[0]) {
+	} else if list = parsePEMKeys(saved); list == nil && len(b) > 0 && isCBORList(b[0]) {
 		list, err = cose.ParseKeySet(b)
+	} else if notText != nil {
+		err = fmt.Errorf("%w: %w", ErrNoKeys, notText)
 	}
 	if err == nil && len(list) == 0 {
 		err = ErrNoKeys

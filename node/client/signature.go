@@ -11,6 +11,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"math/big"
 	"regexp"
 	"strings"
@@ -34,7 +35,8 @@ func (s ecdsaSignature) encodeRaw(size int) []byte {
 // parseSignerResponse returns every signature that a response can mean. Forms overlap, so the
 // caller takes the one that verifies.
 func parseSignerResponse(answer []byte, size int) (list []ecdsaSignature, err error) {
-	text := signatureText(answer)
+	saved, notText := textfile.Decode(answer) // the signature may also be bytes
+	text := signatureText(saved)
 	forms := [][]byte{answer}
 	if b, err := base64.RawURLEncoding.DecodeString(toBase64URL.Replace(text)); err == nil {
 		forms = append(forms, b)
@@ -54,7 +56,9 @@ func parseSignerResponse(answer []byte, size int) (list []ecdsaSignature, err er
 				ecdsaSignature{new(big.Int).SetBytes(b[:size]), new(big.Int).SetBytes(b[size:])})
 		}
 	}
-	if len(list) == 0 {
+	if len(list) == 0 && notText != nil {
+		return nil, fmt.Errorf("%w; %w", errSignatureForm, notText)
+	} else if len(list) == 0 {
 		return nil, errSignatureForm
 	}
 	return list, nil
@@ -68,7 +72,6 @@ var (
 
 // signatureText returns the encoded signature in a response, without white space.
 func signatureText(answer []byte) string {
-	answer = textfile.DecodeLenient(answer)
 	var in struct {
 		Value, Result string // Azure
 		Signature     string // AWS, Google, Azure's command line

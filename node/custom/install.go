@@ -9,7 +9,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
@@ -114,13 +113,14 @@ func (b *Bundle) spreadWebGlobals(body []byte) error {
 // with a leading slash. It runs the checks of `concordat app proposal`. An endpoint's own js_module
 // stays unchanged, since clients compare it with what they installed.
 func parseBundle(body []byte) (*Bundle, error) {
-	body = textfile.DecodeLenient(body)
+	body, err := textfile.Decode(body)
+	if err != nil {
+		return nil, invalidInputError("The bundle is not UTF-8 text: %v.", err)
+	}
 	var b Bundle
 	switch err := json.Unmarshal(body, &b); {
 	case err != nil:
 		return nil, frontend.InvalidInput(body, err)
-	case !utf8.Valid(body):
-		return nil, invalidInputError("The bundle is not UTF-8 text.")
 	case b.Metadata.Endpoints == nil:
 		return nil, invalidInputError(`A bundle needs "metadata" with "endpoints".`)
 	case b.Modules == nil:

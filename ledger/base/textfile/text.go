@@ -1,107 +1,67 @@
-// Package textfile reads texts as people save them: with a byte-order mark, in UTF-16, or with
-// another line end. A text that is already good stays the same, byte for byte. For a text that
-// cannot be read, the error names the place, the cause and what to do.
+// Package textfile reads texts as people save them: in UTF-8, in UTF-16 with a byte-order mark, or
+// with another line end. A text that is already good stays the same, byte for byte. It guesses no
+// encoding. For a text that cannot be read, the error names the place, the cause and what to do.
 package textfile
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
-// Byte-order marks, with which some editors begin a text.
-var (
-	bomUTF8    = []byte{0xef, 0xbb, 0xbf}
-	bomUTF16LE = []byte{0xff, 0xfe}
-	bomUTF16BE = []byte{0xfe, 0xff}
-	bomUTF32LE = []byte{0xff, 0xfe, 0, 0}
-	bomUTF32BE = []byte{0, 0, 0xfe, 0xff}
-)
+// ErrNoMark: one of the first two bytes is zero, which no text in UTF-8 has.
+var ErrNoMark = errors.New(
+	"it is UTF-16 or UTF-32 without a byte-order mark, or no text: save it as UTF-8")
 
-// Decode returns a saved text in UTF-8, without a byte-order mark.
+// Decode returns a saved text in UTF-8, without a byte-order mark. An error shows no byte of the
+// file, which may hold a secret.
 func Decode(b []byte) ([]byte, error) {
-	switch {
-	case bytes.HasPrefix(b, bomUTF32LE), bytes.HasPrefix(b, bomUTF32BE):
-		return nil, errors.New("it is UTF-32: save it as UTF-8")
-	case bytes.HasPrefix(b, bomUTF16LE):
-		return decodeUTF16(b[2:], binary.LittleEndian)
-	case bytes.HasPrefix(b, bomUTF16BE):
-		return decodeUTF16(b[2:], binary.BigEndian)
+	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), b)
+	if err == nil {
+		err = validateDecoded(b, text)
 	}
-	b = bytes.TrimPrefix(b, bomUTF8)
-	// UTF-8 text has no NUL there; UTF-16 that begins with a letter or a brace does
-	if len(b) > 1 && b[0] != 0 && b[1] == 0 {
-		return decodeUTF16WithoutBOM(b, binary.LittleEndian)
-	}
-	if len(b) > 1 && b[0] == 0 && b[1] != 0 {
-		return decodeUTF16WithoutBOM(b, binary.BigEndian)
-	}
-	if !utf8.Valid(b) {
-		return nil, invalidUTF8Error(b)
-	}
-	return b, nil
-}
-
-// DecodeLenient does the same as Decode, for callers with errors of their own: it returns the bytes
-// unchanged if they cannot be read. For most texts it looks at only two bytes.
-func DecodeLenient(b []byte) []byte {
-	if len(b) < 2 || b[0] != 0 && b[0] < utf8.RuneSelf && b[1] != 0 {
-		return b
-	}
-	if text, err := Decode(b); err == nil {
-		return text
-	}
-	return b
-}
-
-// decodeUTF16WithoutBOM reads bytes that look like UTF-16 without its mark.
-func decodeUTF16WithoutBOM(b []byte, order binary.ByteOrder) ([]byte, error) {
-	text, err := decodeUTF16(b, order)
-	if err == nil && bytes.IndexByte(text, 0) >= 0 {
-		err = errors.New("it is no text")
-	}
-	return text, err
-}
-
-// decodeUTF16 converts UTF-16 to UTF-8. It refuses half a character.
-func decodeUTF16(b []byte, order binary.ByteOrder) ([]byte, error) {
-	if len(b)%2 != 0 {
-		return nil, errors.New("it is UTF-16 and ends within a character: part of it is missing, or it was joined with a text in UTF-8; save it as UTF-8")
-	}
-	text := make([]byte, 0, len(b)/2+len(b)/8)
-	for i := 0; i < len(b); i += 2 {
-		c := rune(order.Uint16(b[i:]))
-		if utf16.IsSurrogate(c) {
-			var next rune
-			if i += 2; i < len(b) {
-				next = rune(order.Uint16(b[i:]))
-			}
-			if c = utf16.DecodeRune(c, next); c == utf8.RuneError {
-				return nil, fmt.Errorf("it is UTF-16 with half a character in line %d: save it as UTF-8", lineAt(text, len(text)))
-			}
-		}
-		text = utf8.AppendRune(text, c)
+	if err != nil {
+		return nil, err
 	}
 	return text, nil
 }
 
-// invalidUTF8Error returns an error that names the first byte that is not UTF-8.
-func invalidUTF8Error(b []byte) error {
+// validateDecoded finds what the decoder does not report. That passes a file on unchecked unless it
+// has a mark of UTF-16, and writes U+FFFD for half a character of UTF-16.
+func validateDecoded(file, text []byte) error {
+	switch {
+	case bytes.HasPrefix(file, []byte("\xff\xfe\x00\x00")),
+		bytes.HasPrefix(file, []byte("\x00\x00\xfe\xff")):
+		return errors.New("it is UTF-32: save it as UTF-8")
+	case bytes.IndexByte(text[:min(len(text), 2)], 0) >= 0:
+		return ErrNoMark
+	case utf8.Valid(file):
+		return nil
+	case !utf8.Valid(text):
+		return invalidUTF8Error(text)
+	}
+	if at := bytes.IndexRune(text, utf8.RuneError); at >= 0 {
+		return fmt.Errorf("it is UTF-16 with half a character or U+FFFD in line %d: part of it is missing, or it was joined with a text in UTF-8; mend it, and save it as UTF-8", lineAt(text, at))
+	}
+	return nil
+}
+
+func invalidUTF8Error(text []byte) error {
+	if bytes.IndexByte(text, 0) >= 0 {
+		return errors.New("it is no text, or UTF-16 without a byte-order mark: save a text as UTF-8")
+	}
 	at := 0
-	for at < len(b) {
-		r, n := utf8.DecodeRune(b[at:])
-		if r == utf8.RuneError && n == 1 {
+	for line := range bytes.Lines(text) {
+		if !utf8.Valid(line) {
 			break
 		}
-		at += n
+		at += len(line)
 	}
-	if bytes.IndexByte(b, 0) >= 0 {
-		return errors.New("it is no text")
-	}
-	return fmt.Errorf("line %d has byte 0x%02x, which is not UTF-8: save it as UTF-8, and not in an encoding such as Windows-1252", lineAt(b, at), b[at])
+	return fmt.Errorf("line %d has a byte that is not UTF-8: save it as UTF-8, and not in an encoding such as Latin-1 or Windows-1252", lineAt(text, at))
 }
 
 // lineAt returns the number of the line, from 1.

@@ -6,6 +6,7 @@ import (
 	"os"
 	"testing"
 	"unicode/utf16"
+	"unicode/utf8"
 
 	"concordat/ledger/base/textfile"
 	"concordat/tests/fixture"
@@ -23,12 +24,10 @@ func encodeUTF16(text string, order binary.AppendByteOrder) (b []byte) {
 func savedEncodings(text string) map[string][]byte {
 	little, big := encodeUTF16(text, binary.LittleEndian), encodeUTF16(text, binary.BigEndian)
 	return map[string][]byte{
-		"UTF-8":                      []byte(text),
-		"UTF-8 with a mark":          append([]byte("\xef\xbb\xbf"), text...),
-		"UTF-16 LE":                  append([]byte("\xff\xfe"), little...),
-		"UTF-16 BE":                  append([]byte("\xfe\xff"), big...),
-		"UTF-16 LE without its mark": little,
-		"UTF-16 BE without its mark": big,
+		"UTF-8":             []byte(text),
+		"UTF-8 with a mark": append([]byte("\xef\xbb\xbf"), text...),
+		"UTF-16 LE":         append([]byte("\xff\xfe"), little...),
+		"UTF-16 BE":         append([]byte("\xfe\xff"), big...),
 	}
 }
 
@@ -43,33 +42,28 @@ func TestTextIsTheSameInEveryEncoding(t *testing.T) {
 			t.Errorf("%s as JSON: %q, %v", what, got, err)
 		}
 	}
-	for _, as := range []string{"", "a", "{}", "a\r\n\nb", "a certificate\n\x00"} {
+	for _, as := range []string{"", "a", "{}", "a\r\n\nb", "a certificate\n\x00", "\ufffd"} {
 		if got, err := textfile.Decode([]byte(as)); err != nil || string(got) != as {
 			t.Errorf("%q is now %q, %v", as, got, err)
 		}
 	}
 }
 
-func TestLooseLeavesWhatItCannotRead(t *testing.T) {
-	for what, b := range savedEncodings(document) {
-		fixture.Equal(t, string(textfile.DecodeLenient(b)), document, what)
-	}
-	for _, as := range []string{"", "{", "{}", "a\xff", "\xff\xfea", "\xfc{}"} {
-		fixture.Equal(t, string(textfile.DecodeLenient([]byte(as))), as, "is now")
-	}
-}
-
 func TestTextSaysWhatCannotBeRead(t *testing.T) {
 	for what, tt := range map[string]struct{ text, want string }{
-		"Windows-1252":          {"a\nJ\xfcrgen", "line 2 has byte 0xfc, which is not UTF-8: save it as UTF-8"},
-		"UTF-32":                {"\xff\xfe\x00\x00a\x00\x00\x00", "it is UTF-32: save it as UTF-8"},
-		"half a UTF-16":         {"\xff\xfea\x00b", "ends within a character"},
-		"half a surrogate pair": {"\xff\xfea\x00\n\x00\x3d\xd8b\x00", "half a character in line 2"},
-		"a surrogate at the end": {
-			"\xff\xfea\x00\x3d\xd8", "half a character in line 1",
-		},
-		"bytes":        {"\x89PNG\x00\x00\xff", "it is no text"},
-		"wide numbers": {"\x01\x00\x00\x00\x02\x00", "it is no text"},
+		"Latin-1":                {"a\nJ\xfcrgen", "line 2 has a byte that is not UTF-8: save it as UTF-8"},
+		"Latin-1 after a mark":   {"\xef\xbb\xbf\ufffd\n\n\xfc", "line 3 has a byte that is not UTF-8"},
+		"UTF-8 cut short":        {"J\xc3", "line 1 has a byte that is not UTF-8"},
+		"UTF-32 LE":              {"\xff\xfe\x00\x00a\x00\x00\x00", "it is UTF-32: save it as UTF-8"},
+		"UTF-32 BE":              {"\x00\x00\xfe\xff\x00\x00\x00a", "it is UTF-32: save it as UTF-8"},
+		"UTF-32 without a mark":  {"\x00\x00\x00a", "UTF-32 without a byte-order mark"},
+		"UTF-16 LE without one":  {"{\x00}\x00", "UTF-16 or UTF-32 without a byte-order mark"},
+		"UTF-16 BE without one":  {"\x00{\x00}", "UTF-16 or UTF-32 without a byte-order mark"},
+		"the same after a sign":  {"\xac\x20a\x00", "UTF-16 without a byte-order mark"},
+		"half a UTF-16":          {"\xff\xfea\x00b", "half a character or U+FFFD in line 1"},
+		"half a surrogate pair":  {"\xff\xfea\x00\n\x00\x3d\xd8b\x00", "half a character or U+FFFD in line 2"},
+		"a surrogate at the end": {"\xfe\xff\x00a\xd8\x3d", "half a character or U+FFFD in line 1"},
+		"bytes":                  {"\x89PNG\x00\x00\xff", "it is no text"},
 	} {
 		if got, err := textfile.Decode([]byte(tt.text)); !fixture.ErrorContains(err, tt.want) {
 			t.Errorf("%s: %q, %v, want %q", what, got, err, tt.want)
@@ -149,6 +143,26 @@ func TestFilesAreBounded(t *testing.T) {
 	fixture.Fails(t, fixture.Err(textfile.ReadBounded(name, 10)), "is over 10 bytes",
 		"a longer one")
 	fixture.Fails(t, fixture.Err(textfile.ReadBounded(name+"x", 10)), os.ErrNotExist, "none")
+}
+
+// What is read is the file's text in one of its encodings, so nothing was replaced or dropped.
+func FuzzDecode(f *testing.F) {
+	for _, b := range savedEncodings(document) {
+		f.Add(b)
+		f.Add(b[:len(b)-13])
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		text, err := textfile.Decode(b)
+		if err != nil {
+			return
+		}
+		for _, saved := range savedEncodings(string(text)) {
+			if bytes.Equal(saved, b) && utf8.Valid(text) {
+				return
+			}
+		}
+		t.Errorf("%q is read as %q", b, text)
+	})
 }
 
 func FuzzJSON(f *testing.F) {

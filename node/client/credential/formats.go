@@ -11,7 +11,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/smallstep/pkcs7"
 
@@ -30,7 +29,10 @@ func decodeAnyFormat(b []byte) ([]*pem.Block, error) {
 	if joinsDERCert(b) {
 		return nil, errors.New("it joins a certificate in DER with more: convert each part with `openssl x509 -inform DER`, and join those")
 	}
-	text := textfile.DecodeLenient(b) // the text around PEM may be in any encoding
+	text, err := textfile.Decode(b)
+	if err != nil {
+		return nil, fmt.Errorf("it is not DER, PKCS#7 or PKCS#12, and cannot be read as PEM: %w", err)
+	}
 	blocks := decodePEM(text)
 	if len(blocks) == 0 {
 		blocks = decodeBareBase64(text)
@@ -119,8 +121,6 @@ func explainMissingPEM(text []byte) error {
 	switch {
 	case len(text) == 0:
 		return errors.New("it is empty")
-	case !utf8.Valid(text): // it may be a secret, so no part of it is shown
-		return errors.New("it is neither PEM nor DER, PKCS#7 or PKCS#12")
 	case bytes.Contains(text, []byte("-----BEGIN ")):
 		return errors.New("it begins as PEM, and the rest is damaged or missing: copy the file again")
 	case bytes.HasPrefix(text, []byte("ssh-")), bytes.HasPrefix(text, []byte("ecdsa-")):

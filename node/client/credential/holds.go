@@ -30,7 +30,10 @@ var (
 // Detect says what a file has, in any form that Reader reads and some that it refuses. It asks for
 // no passphrase, and does not need the file to be whole.
 func Detect(file []byte) Content {
-	text := textfile.DecodeLenient(file)
+	text, err := textfile.Decode(file)
+	if err != nil { // the key in a file that Reader refuses is still a key
+		text = bytes.ReplaceAll(file, []byte{0}, nil)
+	}
 	if privateKeyText.Match(text) || bytes.HasPrefix(file, javaKeystore) {
 		return PrivateKey
 	}

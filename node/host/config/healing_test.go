@@ -55,7 +55,7 @@ func TestFilesOfTheConfiguration(t *testing.T) {
 		"{\"a\": 1}\r\n":            `{"a":1}`,
 		"\xef\xbb\xbf{\"a\": 1}":    `{"a":1}`,
 		"\xff\xfe{\x00}\x00":        `{}`,
-		"{\"name\": \"J\xfcrgen\"}": "member: data.json: line 1 has byte 0xfc, which is not UTF-8",
+		"{\"name\": \"J\xfcrgen\"}": "member: data.json: line 1 has a byte that is not UTF-8",
 		"{\"a\": 1,}":               "member: data.json is not valid JSON: line 1, column 8: the comma",
 	} {
 		fixture.Write(t, filepath.Join(dir, "data.json"), text)

@@ -12,8 +12,8 @@ import (
 // findDuplicateKeys returns the keys that an object of a JSON configuration has twice. YAML refuses
 // them by itself.
 func findDuplicateKeys(file []byte) (list []config.IgnoredKey) {
-	text := textfile.DecodeLenient(file)
-	if !json.Valid(text) { // which also bounds the depth
+	text, err := textfile.Decode(file)
+	if err != nil || !json.Valid(text) { // which also bounds the depth
 		return nil
 	}
 	d := json.NewDecoder(bytes.NewReader(text))

@@ -167,13 +167,13 @@ func (b *imageBuild) readLike() (*dcap.TD, error) {
 	var response struct {
 		Raw []byte `json:"raw"`
 	}
-	if jsondoc.Unmarshal(textfile.DecodeLenient(raw), &response) == nil {
+	if text, err := textfile.Decode(raw); err == nil && jsondoc.Unmarshal(text, &response) == nil {
 		raw = response.Raw
 	}
 	q, err := dcap.ParseQuote(raw)
 	switch {
 	case err != nil || q.TD == nil:
-		return nil, fmt.Errorf("%s has no quote of a TDX machine", b.like)
+		return nil, fmt.Errorf("%s has no quote of a TDX machine, as bytes or as JSON in UTF-8", b.like)
 	case q.TD.ServiceTD != [48]byte{}:
 		return nil, errors.New("another machine may migrate this one, and so read it: take one without a service TD")
 	}

@@ -138,7 +138,11 @@ func (f *snapshotFlags) readLedgerSecret() (*secret.Secret, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--ledger-secret: %w", err)
 	}
-	b, err := hex.DecodeString(string(bytes.TrimSpace(textfile.DecodeLenient(text))))
+	if text, err = textfile.Decode(text); err != nil {
+		return nil, cmdutil.Usagef("--ledger-secret: want a file with %d hex digits: %w",
+			2*secret.Size, err)
+	}
+	b, err := hex.DecodeString(string(bytes.TrimSpace(text)))
 	if err != nil || len(b) != secret.Size {
 		return nil, cmdutil.Usagef("--ledger-secret: want a file with %d hex digits", 2*secret.Size)
 	}

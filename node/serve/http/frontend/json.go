@@ -28,7 +28,10 @@ func (c *Context) Decode(v any) error {
 	if c.Req.Method == http.MethodGet || len(body) == 0 {
 		body = []byte("{}")
 	}
-	body = textfile.DecodeLenient(body)
+	body, err := textfile.Decode(body)
+	if err != nil {
+		return Errorf(http.StatusBadRequest, CodeInvalidInput, "The body cannot be read: %v.", err)
+	}
 	if err := json.Unmarshal(body, v); err != nil {
 		return InvalidInput(body, err)
 	}

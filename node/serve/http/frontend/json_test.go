@@ -65,6 +65,9 @@ func TestDecode(t *testing.T) {
 		{"POST", ``, `200 {"N":0}`},
 		{"POST", "\xef\xbb\xbf{\"N\":5}", `200 {"N":5}`},
 		{"POST", "\xff\xfe{\x00\"\x00N\x00\"\x00:\x005\x00}\x00", `200 {"N":5}`},
+		{"POST", "{\"N\":5,\"name\":\"J\xfcrgen\"}",
+			`400 {"error":{"code":"InvalidInput","message":"The body cannot be read: line 1 has a byte that is not UTF-8: ` +
+				`save it as UTF-8, and not in an encoding such as Latin-1 or Windows-1252."}}`},
 		{"GET", `{bad`, `200 {"N":0}`},
 		{"POST", "{\n\"N\": x}",
 			`400 {"error":{"code":"InvalidInput","message":"[json.exception.parse_error.101] parse error at line 2, column 6: syntax error - ` +

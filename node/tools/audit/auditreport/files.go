@@ -85,6 +85,9 @@ func ReadFloor(path string) (*audit.Floor, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the earlier report: %w", err)
 	}
+	if content, err = textfile.Decode(content); err != nil {
+		return nil, fmt.Errorf("%s %w: %w", path, ErrNoFloor, err)
+	}
 	if floor := parseFloor(content); floor != nil {
 		return floor, nil
 	}
@@ -100,7 +103,6 @@ type filedReport struct {
 
 // parseReport returns nil for anything but a report.
 func parseReport(content []byte) *filedReport {
-	content = textfile.DecodeLenient(content)
 	if _, data, isPage := bytes.Cut(content, []byte(dataStart)); isPage {
 		content, _, _ = bytes.Cut(data, []byte(dataEnd))
 	}

@@ -90,7 +90,10 @@ const filed = `{"format":"concordat-audit/1","last_root":{"transaction_id":"2.9"
 
 func TestAFiledReportGivesItsFloor(t *testing.T) {
 	want := audit.Floor{LastSigned: ledger.TxID{View: 2, Seqno: 9}, Root: ledger.Digest{1}}
-	fixture.DeepEqual(t, parseFloor([]byte("\ufeff"+filed+"\r\n")), &want)
+	saved := fixture.Save(t, "report.json", "\ufeff"+filed+"\r\n")
+	fixture.DeepEqual(t, fixture.Must(ReadFloor(saved))(t), &want)
+	fixture.Fails(t, fixture.Err(ReadFloor(fixture.Save(t, "wide.json", "{\x00}\x00"))),
+		"without a byte-order mark")
 	for old, bad := range map[string]string{"/1": "/2", "2.9": "9", `"01`: `"`, "}}": ""} {
 		fixture.Equal(t, parseFloor([]byte(strings.Replace(filed, old, bad, 1))), nil, old)
 	}

@@ -39,9 +39,11 @@ func Parse(b []byte) (*File, error) {
 	if proof.Resembles(b) {
 		return parseProof(b)
 	}
-	text := bytes.TrimLeft(textfile.DecodeLenient(b), blanks)
-	if isHTTP(text) {
-		return parseHTTP(text)
+	text, _ := textfile.Decode(b)                // parseBody explains a file that has no known form
+	for _, response := range [][]byte{b, text} { // a response's body may be binary
+		if response = bytes.TrimLeft(response, blanks); isHTTP(response) {
+			return parseHTTP(response)
+		}
 	}
 	return parseBody(b)
 }
@@ -67,7 +69,8 @@ func parseBody(b []byte) (*File, error) {
 	if text, ok := receipt.JSON(b); ok {
 		return parseJSON(text)
 	}
-	decoded, err := decodeBase64(string(textfile.DecodeLenient(b)))
+	text, _ := textfile.Decode(b) // explainUnknownForm names the cause
+	decoded, err := decodeBase64(string(text))
 	switch {
 	case !isCOSE(decoded) && !bytes.HasPrefix(decoded, []byte("{")):
 		return nil, explainUnknownForm(b)

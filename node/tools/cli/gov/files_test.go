@@ -95,6 +95,8 @@ func TestKeysWithAPassphrase(t *testing.T) {
 			t.Errorf("%+v %+v", phrase, got)
 		}
 	}
+	flags.gov(t, "vote", "p1", "--passphrase-file", fixture.Save(t, "phrase", utf16Of("hunter2")[2:])).
+		Exits(cmdutil.ExitError).PrintsStderr("without a byte-order mark")
 	flags.gov(t, "vote", "p1").Exits(cmdutil.ExitError).
 		PrintsStderr(file + ": it is encrypted with a passphrase: there is no terminal to ask for it: name a file that holds it with --passphrase-file")
 }

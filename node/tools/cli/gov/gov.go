@@ -11,7 +11,6 @@ import (
 
 	"concordat/governance/action"
 	"concordat/ledger"
-	"concordat/ledger/base/textfile"
 	"concordat/ledger/cose"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
@@ -196,13 +195,13 @@ func (a app) runPropose(ctx context.Context, f *proposeFlags, args []string) err
 	if f.finish != "" {
 		return a.finishProposal(ctx, &f.memberFlags, cose.TypeProposal)
 	}
-	text, err := a.ReadInput(args[0])
+	read := a.ReadText // a text that is not JSON may still suit the service's constitution
+	if f.unchecked {
+		read = a.ReadInput
+	}
+	text, err := read(args[0])
 	if err != nil {
 		return err
-	}
-	if !f.unchecked {
-		// a text that is not JSON may still be a proposal for the service's constitution
-		text = textfile.DecodeLenient(text)
 	}
 	if text, err = f.note.AddTo(text); err != nil {
 		return fmt.Errorf("%s: %w", args[0], err)

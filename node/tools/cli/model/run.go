@@ -61,7 +61,9 @@ func readMessage[M any](a app, name string, parse func([]byte, string) (*M, erro
 	}
 	length := protocol.JSONLength(body)
 	if length == "" {
-		body = textfile.DecodeLenient(body)
+		if body, err = textfile.Decode(body); err != nil {
+			return nil, cmdutil.Usagef("%s: %w", name, err)
+		}
 	}
 	m, err := parse(body, length)
 	if err != nil {

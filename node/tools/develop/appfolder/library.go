@@ -80,12 +80,21 @@ func readLibrary(folder string) (map[string]string, error) {
 		return modules, nil
 	}
 	files, err := foreign.ReadDir(folder)
-	for _, f := range files {
-		text, errFile := textfile.ReadBounded(filepath.Join(folder, f.Name()), bundle.MaxTotalBytes)
-		modules[path.Join(library.Folder, f.Name())] = string(textfile.DecodeLenient(text))
-		err = cmp.Or(err, errFile)
+	if err != nil {
+		return nil, err
 	}
-	return modules, err
+	for _, f := range files {
+		name := filepath.Join(folder, f.Name())
+		text, err := textfile.ReadBounded(name, bundle.MaxTotalBytes)
+		if err != nil {
+			return nil, err
+		}
+		if text, err = textfile.Decode(text); err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		modules[path.Join(library.Folder, f.Name())] = string(text)
+	}
+	return modules, nil
 }
 
 // replaceLibrary leaves a whole copy or none, so that an interrupted update can be repeated. No

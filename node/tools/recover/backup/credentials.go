@@ -40,7 +40,10 @@ func fileCredentials(name, profile string) (*credentials.Credentials, error) {
 	if err != nil {
 		return nil, err
 	}
-	section, err := findProfile(textfile.DecodeLenient(text), profile)
+	if text, err = textfile.Decode(text); err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	section, err := findProfile(text, profile)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}

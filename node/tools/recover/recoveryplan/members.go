@@ -34,10 +34,13 @@ func LoadMember(name string, files credential.Reader) (*Member, error) {
 // LoadVaultMember is LoadMember for a member whose signing key is in a vault.
 func LoadVaultMember(name string, by client.Signer, files credential.Reader) (*Member, error) {
 	cert, err := textfile.ReadBounded(name+"_cert.pem", textfile.MaxTextSize)
+	if err == nil {
+		cert, err = textfile.Decode(cert)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("member certificate: %w", err)
 	}
-	m, err := client.VaultMember(textfile.DecodeLenient(cert), by)
+	m, err := client.VaultMember(cert, by)
 	if err != nil {
 		return nil, err
 	}

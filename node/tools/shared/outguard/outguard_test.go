@@ -41,6 +41,7 @@ func forms(text []byte) map[string]string {
 	}
 	return map[string]string{
 		"PEM": string(text), "DER": string(derOf(text)), "UTF-16": wide,
+		"no mark": wide[2:], "half UTF-16": wide[:len(wide)-1], "Latin-1": "J\xfcrgen\n" + string(text),
 		"base64":     base64.StdEncoding.EncodeToString(derOf(text)) + "\n",
 		"Notepad":    "\xef\xbb\xbf" + strings.ReplaceAll(string(text), "\n", "\r\n"),
 		"after text": "Bag Attributes\n  name: x\n" + string(text),
