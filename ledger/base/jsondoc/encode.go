@@ -50,6 +50,10 @@ func (v Value) appendObject(dst []byte) []byte {
 
 // AppendString writes a JSON string as both writers do: short escapes where they exist, \u00xx for
 // other control characters, everything else as it is. Bytes that are not UTF-8 become U+FFFD.
+//
+// Where the call of the generic AppendQuote is inlined, the caller's buffer escapes to the heap.
+//
+//go:noinline
 func AppendString(dst []byte, s string) []byte {
 	dst, _ = jsontext.AppendQuote(dst, s) // its only error reports that replacement
 	return dst
