@@ -162,7 +162,7 @@ func TestFileRefusals(t *testing.T) {
 		"no app.json": {func(f fstest.MapFS) { delete(f, metadataFile) }, "app.json"},
 		"no src":      {func(f fstest.MapFS) { delete(f, "src/m.js"); delete(f, "src/n.js") }, "no src folder beside app.json"},
 		"not UTF-8":   {func(f fstest.MapFS) { f["src/n.js"] = &fstest.MapFile{Data: []byte{0xff}} }, "src/n.js: line 1 has a byte that is not UTF-8"},
-		"too long":    {func(f fstest.MapFS) { f["src/n.js"] = &fstest.MapFile{Data: make([]byte, MaxTotalBytes)} }, "src/n.js: with it the modules are over the limit of 16777216 bytes together: leave out what no endpoint imports, and minify the rest"},
+		"too long":    {func(f fstest.MapFS) { f["src/n.js"] = &fstest.MapFile{Data: bytes.Repeat([]byte(" "), MaxTotalBytes)} }, "src/n.js: with it the modules are over the limit of 16777216 bytes together: leave out what no endpoint imports, and minify the rest"},
 		"too long together": {func(f fstest.MapFS) {
 			for _, name := range []string{"src/n.js", "src/o.js"} {
 				f[name] = &fstest.MapFile{Data: bytes.Repeat([]byte("\n"), MaxTotalBytes/2+1)}

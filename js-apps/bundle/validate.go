@@ -186,7 +186,8 @@ func checkTemplateUnique(shapes map[string]string, verb, route string) error {
 
 // findDuplicateMember returns the path of a member that appears twice in one object of valid JSON.
 func findDuplicateMember(text []byte) string {
-	_, err := jsontext.NewDecoder(bytes.NewReader(text), jsontext.AllowInvalidUTF8(true)).ReadValue()
+	d := jsontext.NewDecoder(bytes.NewReader(text), jsontext.AllowInvalidUTF8(true))
+	_, err := d.ReadValue()
 	var path []string
 	if at, ok := errors.AsType[*jsontext.SyntacticError](err); ok &&
 		errors.Is(err, jsontext.ErrDuplicateName) {

@@ -38,14 +38,13 @@ func TestReceiptsInEnvelopes(t *testing.T) {
 		text    string
 		wrapped bool
 	}{
-		"as it is":                {text, false},
-		"with a byte-order mark":  {"\xef\xbb\xbf" + text + "\r\n", false},
-		"in UTF-16":               {encodeUTF16(text), false},
-		"in UTF-16, without mark": {encodeUTF16(text)[2:], false},
-		"of Azure's spelling":     {azureSpelling(text), false},
-		"of Azure":                {`{"applicationClaims":[],"receipt":` + azureSpelling(text) + `,"state":"Ready","transactionId":"2.7"}`, true},
-		"of the banking app":      {banking, true},
-		"of it, in UTF-16":        {encodeUTF16(banking), true},
+		"as it is":               {text, false},
+		"with a byte-order mark": {"\xef\xbb\xbf" + text + "\r\n", false},
+		"in UTF-16":              {encodeUTF16(text), false},
+		"of Azure's spelling":    {azureSpelling(text), false},
+		"of Azure":               {`{"applicationClaims":[],"receipt":` + azureSpelling(text) + `,"state":"Ready","transactionId":"2.7"}`, true},
+		"of the banking app":     {banking, true},
+		"of it, in UTF-16":       {encodeUTF16(banking), true},
 	} {
 		verify := verifyForeign
 		if strings.Trim(tt.text, "\ufeff\r\n") == text {
@@ -56,6 +55,9 @@ func TestReceiptsInEnvelopes(t *testing.T) {
 			t.Errorf("%s: %+v, %v", what, v, err)
 		}
 	}
+	_, err := verifyForeign(t, "in UTF-16, without mark", []byte(encodeUTF16(text)[2:]), s.cert,
+		Options{Claims: s.claims})
+	fixture.Fails(t, err, "without a byte-order mark")
 }
 
 // Text around a receipt, or names that occur twice in it, must not make people read another one.
