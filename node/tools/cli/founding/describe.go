@@ -155,7 +155,7 @@ func writeCharter(w io.Writer, c *founding.Charter, own string) {
 		line("strangers", "get no ledger files, snapshots, keyring or metrics")
 	}
 	if c.IsPostQuantum() {
-		line("secrecy", "post-quantum: only hybrid keys get secrets, and CCF and releases before 0.6.0 cannot recover the ledger")
+		line("secrecy", "post-quantum: only hybrid keys get secrets, and CCF cannot recover the ledger")
 	} else if slices.ContainsFunc(c.Cards, founding.Card.IsHybrid) {
 		line("secrecy", "not post-quantum, since some cards were made without --post-quantum")
 	}

@@ -20,7 +20,7 @@ func (a app) memberCmd() *cobra.Command {
 			"The card has the name and the three public keys, signed by the member. Only the card leaves the folder.\n" +
 			"Keys are never overwritten. For a member's key that exists, name --member-cert with --member-key or --signer.\n\n" +
 			"If all founders use --post-quantum, the ledger stays secret also if RSA and elliptic curves are broken. Such a service\n" +
-			"admits only such cards. CCF and releases before 0.6.0 can verify its ledger, but not recover it.",
+			"admits only such cards. CCF can verify its ledger, but not recover it.",
 		Example: "  concordat init member alice --post-quantum\n  concordat init member alice --member-cert alice_cert.pem --signer ./sign-in-vault",
 		Args:    cmdutil.ExactArgs(1, "the member's name"),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -9,8 +9,8 @@ import (
 	"concordat/node/tools/govern/founding"
 )
 
-// checkSnapshots also examines the folder's node if no configuration is named, because `init` and
-// `join` up to 0.4.0 set no limit.
+// checkSnapshots also examines the folder's node if no configuration is named, because a stored
+// folder may be from before `init` and `join` set a limit.
 func checkSnapshots(_ context.Context, m *Machine, c *config.Node, report reportFunc) {
 	if c == nil {
 		c = m.FolderConfig

@@ -121,7 +121,7 @@ func fetchSeats(ctx context.Context, c *client.Client) (trusted, vacant []string
 	}
 	var list struct{ Seats []struct{ Address string } }
 	err = c.GetJSON(ctx, "/node/network/vacant_seats", &list)
-	if err != nil && !client.NotThere(err) { // an older release has no seats
+	if err != nil && !client.NotThere(err) { // CCF's nodes have no seats
 		return nil, nil, err
 	}
 	for _, s := range list.Seats {

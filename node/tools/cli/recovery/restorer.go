@@ -50,7 +50,7 @@ func (r *Restorer) Restore(ctx context.Context, a *cmdutil.App, c *cobra.Command
 		return err
 	}
 	defer os.RemoveAll(staging)
-	s := &start{app: app{a}, cmd: c, flags: &r.flags, copy: backup, isInPod: true}
+	s := &start{app: app{a}, cmd: c, flags: &r.flags, copy: backup}
 	if err := s.readBackup(ctx, staging); err != nil {
 		return err
 	}

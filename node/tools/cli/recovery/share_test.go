@@ -198,8 +198,8 @@ func TestShareIsDecryptedAndSubmitted(t *testing.T) {
 	}
 }
 
-// A host has recovered with nodes of 0.5.0. It leads the member's later requests to one that lags,
-// and so has an older share of the member, or none.
+// A host has recovered with nodes that take only plain shares. It leads the member's later requests
+// to one that lags, and so has an older share of the member, or none.
 func TestAHybridShareIsNotSentPlainAfterAnotherAnswer(t *testing.T) {
 	for _, hasOlder := range []bool{true, false} {
 		w := newRecoveryFixture(t, 1, 1)

@@ -95,8 +95,6 @@ type start struct {
 	flags    *startFlags
 	nodeLine []string
 	known    recoveryplan.Options
-	// isInPod: the node is of the same image as this program.
-	isInPod bool
 	// copy is the backup, and then the folder to which it was restored.
 	copy string
 	// fetched is the folder with the ledger of a follower on another machine, "" for none.
@@ -139,19 +137,13 @@ func (s *start) run(ctx context.Context) error {
 			"for a server, run `concordat systemd export`, and the lines that it prints\n")
 	}
 	s.writeNext(s.Err)
-	if s.isEarlierRelease() {
-		return site.Run(ctx, s.earlierFirstBoot(ctx))
-	}
-	return site.Run(ctx, nil)
+	return site.Run(ctx)
 }
 
 // instruct gives the node of a folder the keyring, and then the instruction to recover.
 func (s *start) instruct(dir string) error {
 	if err := s.best.Keyring.CopyTo(filepath.Join(dir, nodeKeyringDir())); err != nil {
 		return err
-	}
-	if s.isEarlierRelease() {
-		return s.instructEarlierRelease(dir)
 	}
 	previous, err := keys.ParseCertPEM([]byte(s.best.Service.Certificate))
 	if err != nil {
@@ -184,9 +176,6 @@ func (s *start) prepareMachine(ctx context.Context) error {
 		return err
 	}
 	advice := fmt.Sprintf("wrote %s: run `concordat image disk` there, boot that disk, and delete %[1]s\n", dir)
-	if s.isEarlierRelease() {
-		advice += "when the other nodes are back, replace that disk with one from this folder, and delete it\n"
-	}
 	if s.best.Keyring != nil {
 		advice += "no later erasure reaches the keyring in a copy that stays\n"
 	}
@@ -246,15 +235,28 @@ func (s *start) checkNode(ctx context.Context) error {
 	if url := s.folder.FindOpenNode(ctx); url != "" {
 		return cmdutil.Refused(fmt.Errorf("the service still answers at %s: join it with `concordat up`, or have that node stopped first", url))
 	}
-	switch unlisted := s.folder.UnlistedProgram(); {
-	case s.folder.At == nil:
+	if s.folder.At == nil {
 		return cmdutil.Usagef("the ledger has no node of your operator: say where others reach yours with --address HOST:PORT")
-	case s.flags.startsNothing && s.isEarlierRelease() && !s.isMachine():
-		return cmdutil.Usagef("the nodes of this backup ran 0.5.0 or earlier, which obeys no instruction: leave --no-start out")
-	case !s.hasNodeLine() && unlisted != "" && !slices.Contains(s.flags.newCode, unlisted):
-		return cmdutil.Refused(fmt.Errorf("the backup does not list this program: to recover with it, add --new-code %s, which each member must then approve; or name the program with the host data %s, by adding -- PROGRAM --config node/config.json", unlisted, s.folder.Code.HostData))
 	}
-	return nil
+	return s.checkProgram(s.folder.UnlistedProgram(), s.folder.RanUnsupportedRelease())
+}
+
+// checkProgram refuses a program that the backup does not list, unless --new-code names it.
+// unlisted is the digest of this program if that is so. If the backup's nodes were too old, so is
+// the code that it lists, and such a node may ignore the instruction and wait for ever.
+func (s *start) checkProgram(unlisted string, wereTooOld bool) error {
+	runsThis := !s.hasNodeLine() && s.folder.Code.Platform == platform.Virtual
+	switch {
+	case !runsThis && wereTooOld && len(s.flags.newCode) == 0:
+		return cmdutil.Refused(fmt.Errorf("the nodes of this backup ran a release before %s, which this command does not start: use a node of that release or a later one, and add --new-code with its digest, which each member must then approve", folders.OldestNode))
+	case !runsThis || unlisted == "" || slices.Contains(s.flags.newCode, unlisted):
+		return nil
+	}
+	err := fmt.Errorf("the backup does not list this program: to recover with it, add --new-code %s, which each member must then approve", unlisted)
+	if !wereTooOld {
+		err = fmt.Errorf("%w; or name the program with the host data %s, by adding -- PROGRAM --config node/config.json", err, s.folder.Code.HostData)
+	}
+	return cmdutil.Refused(err)
 }
 
 // hasNodeLine reports whether the command line or the folder names the node's program.

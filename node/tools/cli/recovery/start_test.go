@@ -6,21 +6,12 @@ import (
 	"strings"
 	"testing"
 
+	"concordat/node/attest/platform"
 	"concordat/node/client"
-	"concordat/node/cluster/recovery/readiness"
+	"concordat/node/tools/cli/founding"
+	folders "concordat/node/tools/govern/founding"
 	"concordat/tests/fixture"
 )
-
-func TestTheFirstNodeRestartsOnlyIfItCanBeSpared(t *testing.T) {
-	first, other := readiness.Node{Command: "Recover"}, readiness.Node{Command: "Auto"}
-	spares := func(uses uint64, nodes ...readiness.Node) bool {
-		return canSpareNode(readiness.Report{Nodes: nodes, ReplacementsLeft: uses})
-	}
-	fixture.Equal(t, spares(1, first, other, other), true)
-	fixture.Equal(t, spares(1, first, other), false, "one of two is no quorum")
-	fixture.Equal(t, spares(1, first, other, readiness.Node{}), false, "one is silent")
-	fixture.Equal(t, spares(0, first, other, other), false, "it would get no seat")
-}
 
 func writeFiles(t *testing.T, files map[string]string) {
 	t.Chdir(t.TempDir())
@@ -30,15 +21,38 @@ func writeFiles(t *testing.T, files map[string]string) {
 	}
 }
 
-func TestAnEarlierImageRecoversFromACopyOfTheFolder(t *testing.T) {
-	const config = `{"command": {"type": "Auto", "recover": {}}}`
-	writeFiles(t, map[string]string{"node/config.json": config, "node/ledger/ledger_1": "entries"})
+func TestAnImageRecoversFromACopyOfTheFolder(t *testing.T) {
+	writeFiles(t, map[string]string{"node/ledger/ledger_1": "entries"})
 	dir := fixture.Must(copyNodeFolder())(t)
-	fixture.Check(t, configureRecovery(filepath.Join(dir, "node/config.json")))
-	fixture.Contains(t, string(fixture.File(t, dir, "node/config.json")), `"type": "Recover"`)
-	fixture.Contains(t, string(fixture.File(t, dir, "node/config.json")), previousCertFile)
 	fixture.Equal(t, string(fixture.File(t, dir, "node/ledger/ledger_1")), "entries")
-	fixture.Equal(t, string(fixture.File(t, "node/config.json")), config)
+}
+
+func TestOnlyListedOrNamedCodeBeginsARecovery(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const tooOld, advice = "ran a release before", "-- PROGRAM"
+	for name, c := range map[string]struct {
+		on                      platform.Kind
+		line, unlisted, newCode string
+		wereTooOld              bool
+		want                    string
+	}{
+		"this program, listed":       {on: platform.Virtual, wereTooOld: true},
+		"this program, named":        {on: platform.Virtual, unlisted: "a", newCode: "a"},
+		"this program, unlisted":     {on: platform.Virtual, unlisted: "a", newCode: "b", want: advice},
+		"no advice for an old one":   {on: platform.Virtual, unlisted: "a", wereTooOld: true, want: "--new-code a"},
+		"the backup's program":       {on: platform.Virtual, line: "node", unlisted: "a"},
+		"an old program":             {on: platform.Virtual, line: "node", wereTooOld: true, want: tooOld},
+		"an old enclave":             {on: platform.SGX, wereTooOld: true, want: tooOld},
+		"an old image":               {on: platform.SNP, wereTooOld: true, want: tooOld},
+		"new code for an old backup": {on: platform.SNP, newCode: "a", wereTooOld: true},
+	} {
+		s := &start{nodeLine: strings.Fields(c.line), folder: new(founding.Rebuilt)}
+		s.flags = &startFlags{newCode: strings.Fields(c.newCode)}
+		s.folder.Present = &folders.Present{Code: folders.Code{Platform: c.on}}
+		err := s.checkProgram(c.unlisted, c.wereTooOld)
+		fixture.FailsOrNoError(t, err, c.want, name)
+		fixture.Equal(t, fixture.ErrorContains(err, advice), c.want == advice, name)
+	}
 }
 
 func TestAReplacedLedgerIsKept(t *testing.T) {

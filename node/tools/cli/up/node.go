@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
-	"slices"
 	"time"
 
 	"concordat/ledger/base/retry"
@@ -45,7 +44,7 @@ type nodeRun struct {
 }
 
 // runNodeOnce is the node's child.run.
-func (s *Site) runNodeOnce(ctx context.Context, args []string) (e exit, err error) {
+func (s *Site) runNodeOnce(ctx context.Context) (e exit, err error) {
 	n := &nodeRun{Site: s, exited: make(chan struct{})}
 	if s.nodeLine[0] != thisProgram {
 		if n.relay, err = startRelay(cmdutil.Unescaped(s.app.Err)); err != nil {
@@ -53,7 +52,7 @@ func (s *Site) runNodeOnce(ctx context.Context, args []string) (e exit, err erro
 		}
 		defer func() { e.lacksReason = !n.relay.finish() }()
 	}
-	if err := n.start(ctx, args); err != nil {
+	if err := n.start(ctx); err != nil {
 		return e, err
 	}
 	defer n.guardGroup()()
@@ -81,12 +80,12 @@ func (s *Site) runNodeOnce(ctx context.Context, args []string) (e exit, err erro
 	return e, nil
 }
 
-func (n *nodeRun) start(ctx context.Context, args []string) (err error) {
+func (n *nodeRun) start(ctx context.Context) (err error) {
 	n.ownsPIDFile, n.ownsAddress = n.removeStalePIDFile(), !n.probeAddress(ctx)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	n.cmd, err = n.newCommand(context.WithoutCancel(ctx), slices.Concat(n.nodeLine, args))
+	n.cmd, err = n.newCommand(context.WithoutCancel(ctx), n.nodeLine)
 	if err != nil {
 		return err
 	}

@@ -47,7 +47,7 @@ func (s *Site) awaitGroup(t *testing.T) *os.Process {
 func (s *Site) runUntilReady(t *testing.T) error {
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- s.Run(ctx, nil) }()
+	go func() { ended <- s.Run(ctx) }()
 	group := s.awaitGroup(t)
 	fixture.Equal(t, nodeproc.GroupRuns(group), true)
 	stop()
@@ -85,7 +85,7 @@ func TestAWrappedNodeThatHangsIsKilled(t *testing.T) {
 
 func TestANodeEndsWithItsWrapper(t *testing.T) {
 	s := newWrappedSite(t, "ego", `sleep 600 & `+beReady+`exit 7`)
-	fixture.Equal(t, cmdutil.ExitCode(s.Run(t.Context(), nil)), 7)
+	fixture.Equal(t, cmdutil.ExitCode(s.Run(t.Context())), 7)
 	fixture.Equal(t, nodeproc.GroupRuns(s.awaitGroup(t)), false)
 }
 
@@ -93,7 +93,7 @@ func TestAWrappedNodeIsKilledWithUp(t *testing.T) {
 	s := newWrappedSite(t, "ego", `until test -e up.json; do : >pid; sleep 0.01; done; `+beReady+idle)
 	if dir := os.Getenv("TEST_FOLDER"); dir != "" {
 		s.dir, s.pidFile, s.isLineNew = dir, filepath.Join(dir, "pid"), true
-		t.Fatal(s.Run(t.Context(), nil))
+		t.Fatal(s.Run(t.Context()))
 	}
 	up := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
 	up.Env = append(os.Environ(), "TEST_FOLDER="+s.dir, "TMPDIR="+s.dir)
@@ -108,7 +108,7 @@ func TestTimeCountsFromWhenTheNodeHasLoaded(t *testing.T) {
 	s := newWrappedSite(t, "ego", `exit 7`)
 	s.settleDelay, s.isLineNew = time.Nanosecond, true
 	fixture.Write(t, s.pidFile, "1")
-	fixture.Equal(t, cmdutil.ExitCode(s.Run(t.Context(), nil)), 7)
+	fixture.Equal(t, cmdutil.ExitCode(s.Run(t.Context())), 7)
 	fixture.Equal(t, s.has(nodeline.File), false, "a command that never loaded is remembered")
 
 	for _, sign := range []string{"pid", "answers"} {
@@ -179,7 +179,7 @@ func TestALauncherOutlivesTheReaderOfTheLog(t *testing.T) {
 	defer log.Close()
 	s := newWrappedSite(t, "ego", `echo line && exit 7`)
 	s.app.Err = log
-	fixture.Equal(t, cmdutil.ExitCode(s.Run(t.Context(), nil)), 7)
+	fixture.Equal(t, cmdutil.ExitCode(s.Run(t.Context())), 7)
 }
 
 func TestUpPointsOnlyToALineThatIsThere(t *testing.T) {
@@ -187,7 +187,7 @@ func TestUpPointsOnlyToALineThatIsThere(t *testing.T) {
 		"concordat-node: no ledger": "its last line says why", "node started": "was killed",
 	} {
 		s := newWrappedSite(t, "ego", `echo "`+line+`"; exit 2`)
-		fixture.Fails(t, s.Run(t.Context(), nil), want)
+		fixture.Fails(t, s.Run(t.Context()), want)
 		fixture.Contains(t, s.app.Err.(*fixture.Log).String(), line)
 	}
 }

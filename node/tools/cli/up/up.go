@@ -56,7 +56,7 @@ func Command(a *cmdutil.App) *cobra.Command {
 			defer s.Close()
 			ctx, stop := cmdutil.CancelOnSignal(c.Context())
 			defer stop()
-			return s.Run(ctx, nil)
+			return s.Run(ctx)
 		},
 	}
 	AddFlags(c)
@@ -179,19 +179,12 @@ func (s *Site) readFollower(flags []string) error {
 	return s.app.ProfileStore().CheckFolder(s.dir, p)
 }
 
-// FirstBoot is a start of the node that differs from all later ones. Only a node of 0.5.0 or
-// earlier needs one, since it obeys no instruction in its folder.
-type FirstBoot struct {
-	// Args follow the node's command.
-	Args []string
-	// AwaitEnd returns when that node should make way for an ordinary one, or the context ends.
-	AwaitEnd func(context.Context)
-	// OnExit is called if that node ends by itself. If it returns nil, an ordinary one follows.
-	OnExit func(error) error
-}
-
-// Run runs node and follower until the context ends. first may be nil.
-func (s *Site) Run(ctx context.Context, first *FirstBoot) error {
+// Run runs node and follower until the context ends.
+func (s *Site) Run(ctx context.Context) error {
+	node := &child{
+		timing: s.timing, name: "node", run: s.runNodeOnce, prepare: s.prepareNode, mustStart: true,
+		say: s.say,
+	}
 	follower := &child{timing: s.timing, name: "follower", run: s.runFollowerOnce, say: s.say}
 	switch {
 	case len(s.nodeLine) == 0:
@@ -200,51 +193,14 @@ func (s *Site) Run(ctx context.Context, first *FirstBoot) error {
 		return follower.supervise(ctx)
 	case len(s.followerLine) == 0:
 		s.say("there is no profile of a service, so only the node runs")
-		return s.runNode(ctx, first)
+		return node.supervise(ctx)
 	}
 	ctx, stop := context.WithCancel(ctx)
 	followed := make(chan error)
 	go func() { followed <- follower.supervise(ctx) }()
-	err := s.runNode(ctx, first)
+	err := node.supervise(ctx)
 	stop()
 	return errors.Join(err, <-followed)
-}
-
-func (s *Site) runNode(ctx context.Context, first *FirstBoot) error {
-	if first != nil {
-		if err := s.runFirstBoot(ctx, first); err != nil {
-			return err
-		}
-	}
-	node := s.newNode(nil)
-	node.mustStart = first == nil
-	return node.supervise(ctx)
-}
-
-func (s *Site) runFirstBoot(ctx context.Context, first *FirstBoot) error {
-	ctx, stop := context.WithCancel(ctx)
-	awaited := make(chan struct{})
-	go func() {
-		defer close(awaited)
-		first.AwaitEnd(ctx)
-		stop()
-	}()
-	_, err := s.newNode(first.Args).runWatched(ctx)
-	stop()
-	<-awaited
-	if err != nil {
-		return first.OnExit(err)
-	}
-	return nil
-}
-
-func (s *Site) newNode(args []string) *child {
-	node := &child{timing: s.timing, name: "node", say: s.say}
-	node.run = func(ctx context.Context) (exit, error) { return s.runNodeOnce(ctx, args) }
-	if len(args) == 0 {
-		node.prepare = s.prepareNode
-	}
-	return node
 }
 
 func (s *Site) say(format string, args ...any) {

@@ -32,12 +32,8 @@ func (s *Site) awaitPIDFile(ctx context.Context) {
 	}
 }
 
-func TestAFailedFirstBootIsNotRepeated(t *testing.T) {
-	s := newSite(t, "node", `exit "$1"`)
-	err := s.Run(t.Context(), &FirstBoot{
-		Args: []string{"7"}, AwaitEnd: s.awaitPIDFile, OnExit: func(err error) error { return err },
-	})
-	fixture.Equal(t, cmdutil.ExitCode(err), 7)
+func TestAFailedFirstStartIsNotRepeated(t *testing.T) {
+	fixture.Equal(t, cmdutil.ExitCode(newSite(t, "node", "exit 7").Run(t.Context())), 7)
 }
 
 func TestAnEnclaveIsStoppedByItsPIDFile(t *testing.T) {
@@ -47,6 +43,6 @@ func TestAnEnclaveIsStoppedByItsPIDFile(t *testing.T) {
 		s.awaitPIDFile(ctx)
 		stop()
 	}()
-	fixture.Check(t, s.Run(ctx, nil))
+	fixture.Check(t, s.Run(ctx))
 	fixture.Equal(t, string(fixture.File(t, s.dir, "stopped")), "cleanly\n")
 }

@@ -26,8 +26,8 @@ type Code struct {
 	HostData string `json:"host_data,omitempty"`
 	// Flaws are the weaker evidence that members accept, in the words of --allow.
 	Flaws []string `json:"allow,omitempty"`
-	// Floor is the founder's built-in one for AMD's firmware, before Flaws lower it. Invitations of
-	// earlier releases have none.
+	// Floor is the founder's built-in one for AMD's firmware, before Flaws lower it. Stored data:
+	// invitations of earlier releases have none.
 	Floor snpfloor.Floor `json:"snp_floor,omitempty"`
 }
 

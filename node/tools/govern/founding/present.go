@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"concordat/governance/features"
@@ -162,16 +161,33 @@ func (c *Code) setFrom(claims *attest.Claims) {
 // ListsProgram reports whether virtual nodes may run the program with a digest.
 func (p *Present) ListsProgram(digest string) bool { return slices.Contains(p.programs, digest) }
 
-// NodesObeyInstructions reports whether all trusted nodes ran a release after 0.5.0, which was the
-// first to declare its version.
-func (p *Present) NodesObeyInstructions() bool {
+// OldestNode is the oldest release whose node these tools start.
+const OldestNode = "0.7.0"
+
+// RanUnsupportedRelease reports whether a trusted node ran a release before OldestNode. Stored
+// data: the rows of the first releases declare no version.
+func (p *Present) RanUnsupportedRelease() bool {
 	for _, seat := range p.seats {
 		s, declares := features.Declared(seat.Node)
-		if seat.Voting && (!declares || strings.HasPrefix(s.Version, "0.5.")) {
-			return false
+		if seat.Voting && (!declares || isBefore(s.Version, OldestNode)) {
+			return true
 		}
 	}
-	return true
+	return false
+}
+
+// isBefore compares the first two numbers of versions. An app's build may name a version without
+// numbers, which is before none.
+func isBefore(version, release string) bool {
+	parse := func(text string) []int {
+		var major, minor int
+		if _, err := fmt.Sscanf(text, "%d.%d", &major, &minor); err != nil {
+			return nil
+		}
+		return []int{major, minor}
+	}
+	numbers := parse(version)
+	return numbers != nil && slices.Compare(numbers, parse(release)) < 0
 }
 
 // Trusted returns the certificate that clients trust.
