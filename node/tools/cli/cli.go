@@ -194,7 +194,8 @@ func (a *app) rootCmd() *cobra.Command {
 	root.AddCommand(
 		a.nodeCmd(), a.devCmd(), a.keygenCmd(), gov.Command(a.App), web.ConsoleCommand(a.App),
 		a.encryptKeyCmd(),
-		a.appCmd(), model.Command(a.App), a.callCmd(), a.ledgerCmd(), web.ExploreCommand(a.App),
+		a.appCmd(), model.Command(a.App, gov.ActionCommand(a.App, "set_model")),
+		a.callCmd(), a.ledgerCmd(), web.ExploreCommand(a.App),
 		a.receiptCmd(), snapshotCommand(a.App), backup.Command(a.App), recovery.Command(a.App),
 		attest.Command(a.App), enclaveCommand(a.App), benchCommand(a.App), a.doctorCmd(),
 		operate.UpgradeCommand(a.App), follow.Command(a.App), follow.RootsCommand(a.App),

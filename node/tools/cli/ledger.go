@@ -23,7 +23,6 @@ import (
 	"concordat/node/client/credential"
 	"concordat/node/tools/audit/rowtext"
 	"concordat/node/tools/cli/attest"
-	"concordat/node/tools/cli/backup"
 	"concordat/node/tools/cli/cmdutil"
 )
 
@@ -47,7 +46,7 @@ type showFlags struct {
 	nodeSignatures     bool // with serviceCert
 	allowUnproven      bool // with replay
 	nodes              bool
-	policy             attest.Policy // with nodes
+	policy             cmdutil.EvidenceFlags // with nodes
 }
 
 func (a *app) ledgerShowCmd() *cobra.Command {
@@ -81,7 +80,7 @@ func (a *app) ledgerShowCmd() *cobra.Command {
 			if err := f.validateAndNormalize(); err != nil {
 				return err
 			}
-			backup.WarnOfTail(a.App, args)
+			a.WarnOfTail(args)
 			switch files := cmdutil.CredentialReader(c); {
 			case f.nodes:
 				return a.showNodes(&f, files, args)

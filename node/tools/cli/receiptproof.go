@@ -45,7 +45,7 @@ func (f *proofFlags) load(a *app, c *cobra.Command) (err error) {
 	if c.Flags().Changed("service-cert") {
 		return usage("--pin has the service's certificate: leave out --service-cert")
 	}
-	f.pin, err = attest.ReadPin(f.pinFile)
+	f.pin, err = cmdutil.ReadPin(f.pinFile)
 	return err
 }
 

@@ -16,8 +16,6 @@ import (
 	"concordat/ledger/receipt"
 	"concordat/node/client/credential"
 	"concordat/node/tools/audit/receiptfile"
-	"concordat/node/tools/cli/attest"
-	"concordat/node/tools/cli/backup"
 	"concordat/node/tools/cli/cmdutil"
 )
 
@@ -33,8 +31,8 @@ type verifyFlags struct {
 	maxFindings    int
 
 	report, floor string
-	allowUnproven bool          // with report
-	policy        attest.Policy // with report
+	allowUnproven bool                  // with report
+	policy        cmdutil.EvidenceFlags // with report
 }
 
 func (a *app) ledgerVerifyCmd() *cobra.Command {
@@ -58,7 +56,7 @@ func (a *app) ledgerVerifyCmd() *cobra.Command {
 			if err := a.checkFlagRules(c, verifyRules); err != nil {
 				return err
 			}
-			backup.WarnOfTail(a.App, args)
+			a.WarnOfTail(args)
 			return a.verifyLedger(c.Context(), f, cmdutil.CredentialReader(c), args)
 		},
 	}

@@ -3,11 +3,8 @@
 package attest
 
 import (
-	"crypto/x509"
-	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
@@ -16,13 +13,9 @@ import (
 	"concordat/governance/snpfloor"
 	"concordat/node/attest"
 	"concordat/node/attest/azure"
-	"concordat/node/attest/dcap"
 	"concordat/node/attest/snp"
-	"concordat/node/client"
-	"concordat/node/client/attested"
 	"concordat/node/cluster/membership"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/enclave/maa"
 )
 
 type app struct{ *cmdutil.App }
@@ -35,92 +28,6 @@ func Command(base *cmdutil.App) *cobra.Command {
 		Example: "  concordat attest check --format snp --evidence report.bin --collateral chain.pem\n" +
 			"  concordat attest verify https://127.0.0.1:8000 --pin service.pin.json",
 	}, a.checkCmd(), a.verifyCmd())
-}
-
-// Policy lists what a person accepts in addition to production code on an up-to-date platform.
-// Every command that verifies evidence has its flags.
-type Policy struct {
-	at     string
-	allow  []string
-	issuer string // of tokens
-	// fetchKey returns the issuer's keys if no file has them.
-	fetchKey func(id string) (*maa.Key, error)
-
-	crls []*x509.RevocationList // AMD's
-
-	// fetchCollateral fetches Intel's current collateral. Nil means to use the collateral in the
-	// evidence.
-	fetchCollateral func(dcap.CollateralID) ([]byte, error)
-}
-
-// AddFlags declares the flags.
-func (p *Policy) AddFlags(c *cobra.Command) {
-	var words []string
-	for _, s := range dcap.Statuses {
-		if s != dcap.UpToDate && s != dcap.Revoked {
-			words = append(words, string(s))
-		}
-	}
-	c.Flags().StringVar(&p.at, "at", "",
-		"check certificates and collateral as of this time, e.g. 2026-06-20T00:00:00Z (default: now)")
-	c.Flags().StringSliceVar(&p.allow, "allow", nil,
-		"also accept these, separated by commas: debug, expired-collateral, vlek (a key of the cloud instead of the chip's), other-paravisor (on Azure), virtual, "+
-			strings.Join(words, ", "))
-}
-
-// parseClock returns a function that gives the time of --at, or the current time.
-func (p *Policy) parseClock() (func() time.Time, error) {
-	if p.at == "" {
-		return time.Now, nil
-	}
-	t, err := time.Parse(time.RFC3339, p.at)
-	if err != nil {
-		return nil, cmdutil.Usagef("--at %q: want a time as 2026-06-20T00:00:00Z", p.at)
-	}
-	return func() time.Time { return t }, nil
-}
-
-// newVerifiers returns the verifiers for the policy. A given clock takes precedence over the
-// flag's.
-func (p *Policy) newVerifiers(now func() time.Time) (attest.Registry, error) {
-	policy, err := p.parse(now)
-	if err != nil {
-		return nil, err
-	}
-	r, err := policy.Verifier()
-	return r, explainUnknownWord(err)
-}
-
-// parse returns what the flags say.
-func (p *Policy) parse(now func() time.Time) (policy attested.Policy, err error) {
-	if now == nil {
-		now, err = p.parseClock()
-	}
-	return attested.Policy{
-		Allow: p.allow, Now: now, CRLs: p.crls, FetchCollateral: p.fetchCollateral,
-	}, err
-}
-
-func explainUnknownWord(err error) error {
-	if word, ok := errors.AsType[attested.UnknownWordError](err); ok {
-		return cmdutil.Usagef("--allow %q: see --help for what may be allowed", string(word))
-	}
-	return err
-}
-
-func (p *Policy) allows(word string) bool { return slices.Contains(p.allow, word) }
-
-// LoadPinVerifier reads a saved pin, and returns a function that accepts only nodes with its code.
-func (p *Policy) LoadPinVerifier(file string) (func(*client.Evidence) error, error) {
-	expected, err := ReadPin(file)
-	if err != nil {
-		return nil, err
-	}
-	r, err := p.newVerifiers(nil)
-	if err != nil {
-		return nil, err
-	}
-	return expected.Demand(r), nil
 }
 
 // claimsView is attest.Claims in its printed form.

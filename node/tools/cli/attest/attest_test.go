@@ -158,9 +158,9 @@ func TestNodesOfRecordedLedgers(t *testing.T) {
 	for _, allow := range []bool{false, true} {
 		var out, errs bytes.Buffer
 		a := &cmdutil.App{Stdio: cmdutil.Stdio{Out: &out, Err: &errs}, Output: "json"}
-		p := &Policy{}
+		p := &cmdutil.EvidenceFlags{}
 		if allow {
-			p.allow = []string{attested.AllowVirtual}
+			p.Allow = []string{attested.AllowVirtual}
 		}
 		err := recordedNodes(t).Print(a, p)
 		var nodes []NodeVerdict

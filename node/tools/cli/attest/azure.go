@@ -12,14 +12,14 @@ import (
 
 // verifyAzure verifies the evidence that a node shows, or the paravisor's report with the parts of
 // a quote among the files.
-func verifyAzure(p *Policy, evidence []byte, files [][]byte) (*attest.Claims, error) {
+func verifyAzure(p *checkPolicy, evidence []byte, files [][]byte) (*attest.Claims, error) {
 	e := &attest.Evidence{Format: attest.FormatAzureSNP, Quote: evidence}
 	var quoteParts [][]byte
 	for _, b := range files {
 		if _, err := snp.ParseEndorsements(b); err == nil {
 			e.Endorsements = b
 		} else if list, err := x509.ParseRevocationList(b); err == nil {
-			p.crls = append(p.crls, list)
+			p.CRLs = append(p.CRLs, list)
 		} else {
 			quoteParts = append(quoteParts, b)
 		}

@@ -26,11 +26,19 @@ import (
 	"concordat/node/tools/enclave/maa"
 )
 
+// checkPolicy adds what only recorded evidence needs.
+type checkPolicy struct {
+	cmdutil.EvidenceFlags
+	issuer string // of tokens
+	// fetchKey returns the issuer's keys if no file has them.
+	fetchKey func(id string) (*maa.Key, error)
+}
+
 type checkFlags struct {
 	format, evidence string
 	collateral       []string
 	cache            string
-	policy           Policy
+	policy           checkPolicy
 }
 
 func (a app) checkCmd() *cobra.Command {
@@ -79,7 +87,7 @@ func (a app) runCheck(ctx context.Context, f checkFlags) error {
 	if f.evidence == "" {
 		return cmdutil.Usagef("--evidence is missing: name the file of the quote, report, endorsement or token")
 	}
-	if _, err := f.policy.newVerifiers(nil); err != nil { // not all formats read the flags
+	if _, err := f.policy.Verifiers(nil); err != nil { // not all formats read the flags
 		return err
 	}
 	evidence, err := textfile.ReadBounded(f.evidence, maxEvidenceBytes)
@@ -122,7 +130,7 @@ func (a app) runCheck(ctx context.Context, f checkFlags) error {
 
 // checkEndorser returns an error if the endorser of a machine is neither the one that the user
 // names nor Microsoft. An endorsement itself names the authority under which it verifies.
-func (p *Policy) checkEndorser(c *attest.UVMClaims) error {
+func (p *checkPolicy) checkEndorser(c *attest.UVMClaims) error {
 	if c == nil || p.issuer == c.DID ||
 		p.issuer == "" && (snp.IsMicrosoftUVM(c) || azure.IsParavisor(c)) { // that has --allow
 		return nil
@@ -133,13 +141,13 @@ func (p *Policy) checkEndorser(c *attest.UVMClaims) error {
 
 // formatVerifier verifies evidence with its collateral. A usage error is returned as it is, and
 // evidence that does not verify as cmdutil.Refused.
-type formatVerifier func(p *Policy, evidence []byte, collateral [][]byte) (*attest.Claims, error)
+type formatVerifier func(p *checkPolicy, evidence []byte, collateral [][]byte) (*attest.Claims, error)
 
 var formatVerifiers = map[string]formatVerifier{
-	"sgx": func(p *Policy, e []byte, c [][]byte) (*attest.Claims, error) {
+	"sgx": func(p *checkPolicy, e []byte, c [][]byte) (*attest.Claims, error) {
 		return verifyIntel(p, attest.FormatSGX, dcap.SGX, e, c)
 	},
-	"tdx": func(p *Policy, e []byte, c [][]byte) (*attest.Claims, error) {
+	"tdx": func(p *checkPolicy, e []byte, c [][]byte) (*attest.Claims, error) {
 		return verifyIntel(p, attest.FormatTDX, dcap.TDX, e, c)
 	},
 	"snp":   verifySNP,
@@ -147,14 +155,14 @@ var formatVerifiers = map[string]formatVerifier{
 	"uvm":   verifyUVM,
 	"maa":   verifyMAA,
 	// For development nodes: anybody can write such evidence.
-	"virtual": func(p *Policy, e []byte, _ [][]byte) (*attest.Claims, error) {
+	"virtual": func(p *checkPolicy, e []byte, _ [][]byte) (*attest.Claims, error) {
 		return verifyEvidence(p, &attest.Evidence{Format: attest.FormatVirtual, Quote: e})
 	},
 }
 
 // verifyEvidence verifies evidence under the policy, and marks a failure as refused.
-func verifyEvidence(p *Policy, e *attest.Evidence) (*attest.Claims, error) {
-	r, err := p.newVerifiers(nil)
+func verifyEvidence(p *checkPolicy, e *attest.Evidence) (*attest.Claims, error) {
+	r, err := p.Verifiers(nil)
 	if err != nil {
 		return nil, err
 	}
@@ -168,7 +176,7 @@ func verifyEvidence(p *Policy, e *attest.Evidence) (*attest.Claims, error) {
 	return c, nil
 }
 
-func verifyIntel(p *Policy, format attest.Format, tee dcap.TEE, evidence []byte,
+func verifyIntel(p *checkPolicy, format attest.Format, tee dcap.TEE, evidence []byte,
 	files [][]byte) (*attest.Claims, error) {
 	endorsements, err := assembleCollateral(tee, files)
 	if err != nil {
@@ -179,13 +187,13 @@ func verifyIntel(p *Policy, format attest.Format, tee dcap.TEE, evidence []byte,
 	})
 }
 
-func verifySNP(p *Policy, evidence []byte, files [][]byte) (*attest.Claims, error) {
+func verifySNP(p *checkPolicy, evidence []byte, files [][]byte) (*attest.Claims, error) {
 	e := &attest.Evidence{Format: attest.FormatSNP, Quote: evidence}
 	for _, b := range files {
 		if _, err := snp.ParseEndorsements(b); err == nil {
 			e.Endorsements = b
 		} else if list, err := x509.ParseRevocationList(b); err == nil {
-			p.crls = append(p.crls, list)
+			p.CRLs = append(p.CRLs, list)
 		} else if e.UVMEndorsements == nil {
 			e.UVMEndorsements = b
 		} else {
@@ -203,7 +211,7 @@ func errNoAMDCertificates() error {
 }
 
 // verifyUVM verifies an endorsement alone, or also that it is about a report.
-func verifyUVM(_ *Policy, evidence []byte, files [][]byte) (*attest.Claims, error) {
+func verifyUVM(_ *checkPolicy, evidence []byte, files [][]byte) (*attest.Claims, error) {
 	if _, err := cose.ParseSign1(evidence); err != nil {
 		return nil, errMalformedEvidence(err)
 	}
@@ -225,7 +233,7 @@ func verifyUVM(_ *Policy, evidence []byte, files [][]byte) (*attest.Claims, erro
 	}, nil
 }
 
-func verifyMAA(p *Policy, token []byte, files [][]byte) (*attest.Claims, error) {
+func verifyMAA(p *checkPolicy, token []byte, files [][]byte) (*attest.Claims, error) {
 	if p.issuer == "" || len(files) > 1 {
 		return nil, cmdutil.Usagef("a token needs --issuer with the address of the service that signed it, and at most one --collateral, with the issuer's keys")
 	}
@@ -244,7 +252,7 @@ func verifyMAA(p *Policy, token []byte, files [][]byte) (*attest.Claims, error) 
 		}
 		find = keys.Find
 	}
-	now, err := p.parseClock()
+	now, err := p.Clock()
 	if err != nil {
 		return nil, err
 	}
@@ -256,7 +264,7 @@ func verifyMAA(p *Policy, token []byte, files [][]byte) (*attest.Claims, error) 
 		return nil, errMalformedEvidence(errors.New("a token has three parts in base64url"))
 	}
 	v := &maa.Verifier{
-		Now: now, Issuer: p.issuer, Keys: find, AllowDebug: p.allows(attested.AllowDebug),
+		Now: now, Issuer: p.issuer, Keys: find, AllowDebug: p.Allows(attested.AllowDebug),
 	}
 	c, err := v.Verify(&attest.Evidence{Format: attest.FormatMAA, Quote: token})
 	if errors.Is(err, maa.ErrKeys) {

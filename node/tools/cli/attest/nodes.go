@@ -20,9 +20,8 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/receipt"
 	"concordat/node/attest"
-	"concordat/node/attest/pin"
-	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/enclave/nodeevidence"
 )
 
 // ledgerNode has the ledger's data about one node.
@@ -53,10 +52,10 @@ type LedgerNodes map[string]*ledgerNode
 // Verify verifies the evidence of each node, again and offline. Collateral expires within weeks. So
 // unless the policy names a time, evidence is verified as of the next signature after it. The time
 // in the node's certificate is no help, because members choose it.
-func (nodes LedgerNodes) Verify(p *Policy) ([]NodeVerdict, error) {
+func (nodes LedgerNodes) Verify(p *cmdutil.EvidenceFlags) ([]NodeVerdict, error) {
 	list := []NodeVerdict{}
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
-		s, err := p.verifyLedgerNode(id, nodes[id])
+		s, err := verifyLedgerNode(p, id, nodes[id])
 		if err != nil {
 			return nil, err
 		}
@@ -69,7 +68,7 @@ func (nodes LedgerNodes) Verify(p *Policy) ([]NodeVerdict, error) {
 }
 
 // Print prints the verdicts of Verify, and returns an error unless all are good.
-func (nodes LedgerNodes) Print(base *cmdutil.App, p *Policy) error {
+func (nodes LedgerNodes) Print(base *cmdutil.App, p *cmdutil.EvidenceFlags) error {
 	list, err := nodes.Verify(p)
 	if err != nil {
 		return err
@@ -129,76 +128,37 @@ func publicWrites(e *ledger.Entry, name string) iter.Seq2[string, []byte] {
 }
 
 // verifyLedgerNode verifies one node. An error is about the command line.
-func (p *Policy) verifyLedgerNode(id string, n *ledgerNode) (*NodeVerdict, error) {
+func verifyLedgerNode(p *cmdutil.EvidenceFlags, id string, n *ledgerNode) (*NodeVerdict, error) {
 	cert, err := keys.ParseCertPEM(n.cert)
 	if err != nil || !n.at.IsZero() {
-		return p.verifyLedgerNodeAt(id, n, cmp.Or(n.at, time.Now()))
+		return verifyLedgerNodeAt(p, id, n, cmp.Or(n.at, time.Now()))
 	}
-	s, err := p.verifyLedgerNodeAt(id, n, cert.NotBefore)
+	s, err := verifyLedgerNodeAt(p, id, n, cert.NotBefore)
 	if err != nil || s.Valid {
 		return s, err
 	}
 	// If a node chose the dates, it issued the certificate this much later.
-	later, err := p.verifyLedgerNodeAt(id, n, cert.NotBefore.Add(certs.ClockAllowance))
+	later, err := verifyLedgerNodeAt(p, id, n, cert.NotBefore.Add(certs.ClockAllowance))
 	if err != nil || later.Valid {
 		return later, err
 	}
 	return s, nil
 }
 
-func (p *Policy) verifyLedgerNodeAt(id string, n *ledgerNode, at time.Time) (*NodeVerdict, error) {
-	at, registry, err := p.verifiersAt(at)
+func verifyLedgerNodeAt(p *cmdutil.EvidenceFlags, id string, n *ledgerNode,
+	at time.Time) (*NodeVerdict, error) {
+	at, registry, err := p.VerifiersAt(at)
 	if err != nil {
 		return nil, err
 	}
 	s := &NodeVerdict{ID: id, TxID: n.first.String(), Status: n.row.Status, At: at.UTC()}
-	c, err := verifyRow(registry, id, &n.row)
+	c, err := nodeevidence.VerifyRow(registry, id, &n.row)
 	if err != nil {
 		s.Reason = err.Error()
 		return s, nil
 	}
 	s.Valid, s.Claims = true, newClaimsView(c)
 	return s, nil
-}
-
-// verifiersAt returns the verifiers for a time, and that time. The one of --at takes precedence.
-func (p *Policy) verifiersAt(at time.Time) (time.Time, attest.Registry, error) {
-	if p.at != "" {
-		now, err := p.parseClock()
-		if err != nil {
-			return at, nil, err
-		}
-		at = now()
-	}
-	registry, err := p.newVerifiers(func() time.Time { return at })
-	return at, registry, err
-}
-
-// Validate returns an error if the flags cannot be understood.
-func (p *Policy) Validate() error {
-	_, _, err := p.verifiersAt(time.Now())
-	return err
-}
-
-// VerifyNode verifies the evidence in the row of a node as of a time, or as of now if that is zero.
-func (p *Policy) VerifyNode(id string, row *tables.NodeInfo, at time.Time) (*attest.Claims, error) {
-	_, registry, err := p.verifiersAt(cmp.Or(at, time.Now()))
-	if err != nil {
-		return nil, err
-	}
-	return verifyRow(registry, id, row)
-}
-
-func verifyRow(registry attest.Registry, id string, row *tables.NodeInfo) (*attest.Claims, error) {
-	q := &row.QuoteInfo
-	c, err := pin.Verify(registry, &client.Evidence{
-		NodeID: id, Format: string(q.Format), Quote: q.Quote, Endorsements: q.Endorsements,
-		UVMEndorsements: q.UVMEndorsements,
-	})
-	if errors.Is(err, attest.ErrFormat) && q.Format == tables.QuoteVirtual {
-		err = errors.New("virtual evidence proves nothing: --allow virtual accepts it")
-	}
-	return c, err
 }
 
 func (s *NodeVerdict) writeText(w io.Writer) {
@@ -230,15 +190,4 @@ func (c *claimsView) Weaknesses() (list []string) {
 		list = append(list, "the firmware has known flaws: "+strings.Join(c.TCB.Flaws, ", "))
 	}
 	return list
-}
-
-// Exceptions returns the flags of the policy as they were given.
-func (p *Policy) Exceptions() (flags []string) {
-	if len(p.allow) > 0 {
-		flags = append(flags, "--allow "+strings.Join(p.allow, ","))
-	}
-	if p.at != "" {
-		flags = append(flags, "--at "+p.at)
-	}
-	return flags
 }

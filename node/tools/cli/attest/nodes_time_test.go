@@ -10,6 +10,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
 	"concordat/node/attest/dcap"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )
@@ -29,14 +30,14 @@ func TestANodeTrustedSinceYesterday(t *testing.T) {
 			Format: tables.QuoteTDX, Quote: q, Endorsements: fixture.Read(t,
 				"attestation", "tdx/quote_v5.collateral.bin"),
 		}}}
-	p := &Policy{allow: []string{"OutOfDate"}}
-	s, err := p.verifyLedgerNode(hex.EncodeToString(parsed.ReportData[:32]), n)
+	p := &cmdutil.EvidenceFlags{Allow: []string{"OutOfDate"}}
+	s, err := verifyLedgerNode(p, hex.EncodeToString(parsed.ReportData[:32]), n)
 	fixture.Check(t, err)
 	if !s.Valid {
 		t.Errorf("good evidence of a node that members trusted the usual way: %s", s.Reason)
 	}
-	p.at = joined.Format(time.RFC3339)
-	if s, err = p.verifyLedgerNode(hex.EncodeToString(parsed.ReportData[:32]), n); err != nil ||
+	p.At = joined.Format(time.RFC3339)
+	if s, err = verifyLedgerNode(p, hex.EncodeToString(parsed.ReportData[:32]), n); err != nil ||
 		!s.Valid {
 		t.Errorf("at the time that it joined: %+v, %v", s, err)
 	}
@@ -50,13 +51,13 @@ func TestANodeThatNoSignatureFollows(t *testing.T) {
 		Format: tables.QuoteTDX, Quote: q,
 		Endorsements: fixture.Read(t, "attestation", "tdx/quote_v5.collateral.bin"),
 	}}}
-	p := &Policy{allow: []string{"OutOfDate"}}
+	p := &cmdutil.EvidenceFlags{Allow: []string{"OutOfDate"}}
 	// forty minutes after Intel issued the collateral
 	started := time.Date(2026, 6, 12, 23, 0, 0, 0, time.UTC)
 	for early, want := range map[time.Duration]bool{0: true, time.Hour: true,
 		2 * time.Hour: false} {
 		n.cert = pki.Service(t, keys.ValidForDays(started.Add(-early), 1)).PEM
-		s := fixture.Must(p.verifyLedgerNode(id, n))(t)
+		s := fixture.Must(verifyLedgerNode(p, id, n))(t)
 		fixture.Equal(t, s.Valid, want, early, s.Reason)
 		fixture.Equal(t, s.At.Equal(started), want, early, s.At)
 	}

@@ -19,7 +19,7 @@ type PinFlags struct {
 	File string
 
 	pccs   string
-	policy Policy
+	policy cmdutil.EvidenceFlags
 }
 
 // AddFlags declares the flags.
@@ -33,15 +33,15 @@ func (f *PinFlags) AddFlags(c *cobra.Command) {
 // Policy returns what the flags accept. It refuses flags that would have no effect, since a person
 // who gives them expects a check.
 func (f *PinFlags) Policy(ctx context.Context) (attested.Policy, error) {
-	if f.File == "" && (len(f.policy.allow) > 0 || f.policy.at != "" || f.pccs != "") {
+	if f.File == "" && (len(f.policy.Allow) > 0 || f.policy.At != "" || f.pccs != "") {
 		return attested.Policy{}, cmdutil.Usagef("--allow, --at and --pccs need --pin: without it no evidence is checked")
 	}
-	f.policy.usePCCS(ctx, f.pccs)
-	policy, err := f.policy.parse(nil)
+	usePCCS(ctx, &f.policy, f.pccs)
+	policy, err := f.policy.Policy(nil)
 	if policy.PCCS = f.pccs; err == nil && f.File != "" {
 		_, err = policy.Verifier()
 	}
-	return policy, explainUnknownWord(err)
+	return policy, cmdutil.ExplainUnknownWord(err)
 }
 
 // Apply makes the clients of some flags demand the pin, and returns it: nil without --pin.

@@ -48,10 +48,10 @@ func newCollateralFetcher(ctx context.Context, f *fetch.Fetcher,
 }
 
 // usePCCS makes the policy fetch collateral from the address of --pccs, unless that is "".
-func (p *Policy) usePCCS(ctx context.Context, address string) {
+func usePCCS(ctx context.Context, p *cmdutil.EvidenceFlags, address string) {
 	if address != "" {
 		fetcher := &fetch.Fetcher{Now: time.Now, MaxAttempts: fetchAttempts}
-		p.fetchCollateral = newCollateralFetcher(ctx, fetcher, address)
+		p.FetchCollateral = newCollateralFetcher(ctx, fetcher, address)
 	}
 }
 

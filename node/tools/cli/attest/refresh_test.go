@@ -38,12 +38,12 @@ func TestFreshCollateralIsFetched(t *testing.T) {
 		code int
 		want string
 	}{"": {cmdutil.ExitRefused, "expired at"}, pccs.URL: {}, down.URL: {cmdutil.ExitNotReady, "--pccs"}} {
-		p := &Policy{at: "2026-06-20T00:00:00Z", allow: []string{"OutOfDate"}}
+		p := &cmdutil.EvidenceFlags{At: "2026-06-20T00:00:00Z", Allow: []string{"OutOfDate"}}
 		if from != "" {
-			p.fetchCollateral = newCollateralFetcher(t.Context(), &fetch.Fetcher{Now: time.Now},
+			p.FetchCollateral = newCollateralFetcher(t.Context(), &fetch.Fetcher{Now: time.Now},
 				from)
 		}
-		r := fixture.Must(p.newVerifiers(nil))(t)
+		r := fixture.Must(p.Verifiers(nil))(t)
 		for range 2 {
 			_, err := r.Verify(old)
 			if (err == nil) != (c.want == "") ||

@@ -16,7 +16,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/ledger/base/escape"
-	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/attest"
 	"concordat/node/attest/pin"
@@ -29,7 +28,7 @@ type verifyFlags struct {
 	cert, pin, pccs string
 	app             string // the digest that --app names
 	recovered       bool
-	policy          Policy
+	policy          cmdutil.EvidenceFlags
 }
 
 const verifyTimeout = time.Minute
@@ -106,8 +105,8 @@ func (a app) runVerify(ctx context.Context, f verifyFlags, url string) error {
 	if err != nil {
 		return err
 	}
-	f.policy.usePCCS(ctx, f.pccs)
-	registry, err := f.policy.newVerifiers(nil)
+	usePCCS(ctx, &f.policy, f.pccs)
+	registry, err := f.policy.Verifiers(nil)
 	if err != nil {
 		return err
 	}
@@ -145,27 +144,11 @@ func (f *verifyFlags) loadPin() (*pin.Pin, error) {
 	if f.pin == "" {
 		return nil, nil
 	}
-	p, err := ReadPin(f.pin)
+	p, err := cmdutil.ReadPin(f.pin)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	return p, err
-}
-
-// maxPinBytes bounds the file with a pin, in bytes.
-const maxPinBytes = 1 << 20
-
-// ReadPin reads the file of --pin.
-func ReadPin(file string) (*pin.Pin, error) {
-	text, err := textfile.ReadJSON(file, maxPinBytes)
-	if err != nil {
-		return nil, fmt.Errorf("--pin: %w", cmdutil.UsageIfMalformed(err))
-	}
-	p, err := pin.Parse(text)
-	if err != nil {
-		return nil, cmdutil.Usagef("--pin: %s: %w", file, err)
-	}
-	return p, nil
 }
 
 // resolveServiceCert returns the certificate under which nodes must be endorsed: the user's or the
@@ -190,7 +173,7 @@ func (f *verifyFlags) resolveServiceCert(ctx context.Context, url string,
 // new one is of the same service.
 func readCertOrPin(file string) ([]byte, error) {
 	if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() { // a pipe is read once
-		if former, err := ReadPin(file); err == nil {
+		if former, err := cmdutil.ReadPin(file); err == nil {
 			return []byte(former.Service), nil
 		}
 	}

@@ -90,7 +90,7 @@ func (a app) runCmd() *cobra.Command {
 	f.target.addFlags(c, a.Env, &f.cert)
 	f.limits.addFlags(c)
 	f.addLabelFlag(c)
-	f.target.addSoftDeleteFlag(c)
+	f.target.AddSoftDeleteFlag(c)
 	cmdutil.AddReaderFlag(c)
 	cmdutil.UseProfile(c)
 	return c
@@ -98,7 +98,7 @@ func (a app) runCmd() *cobra.Command {
 
 func (a app) runBackup(c *cobra.Command, f *runFlags, target string) error {
 	ctx := c.Context()
-	to, err := f.target.openStore(a.App, target, true)
+	to, err := f.target.OpenStore(a.App, target, true)
 	if err != nil {
 		return err
 	}
@@ -377,7 +377,7 @@ func (a app) runVerification(ctx context.Context, f *verifyFlags, target string,
 	if err != nil {
 		return err
 	}
-	from, err := f.target.openStore(a.App, target, false)
+	from, err := f.target.OpenStore(a.App, target, false)
 	if err != nil {
 		return err
 	}

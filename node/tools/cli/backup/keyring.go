@@ -52,7 +52,7 @@ func lacksKeyring(ctx context.Context, store backup.Store) bool {
 // locate returns the same text for each way to name a backup's location.
 func (p *targetFlags) locate(target string) string {
 	if strings.Contains(target, "://") {
-		return strings.TrimRight(p.endpoint, "/") + "\n" + strings.TrimRight(target, "/")
+		return strings.TrimRight(p.Endpoint, "/") + "\n" + strings.TrimRight(target, "/")
 	}
 	absolute, _ := filepath.Abs(target)
 	return cmp.Or(absolute, target)

@@ -44,15 +44,15 @@ func (a app) retireCmd() *cobra.Command {
 	c.Flags().StringVar(&f.cert, "service-cert", "service_cert.pem",
 		"certificate of the service as it is now")
 	f.addLabelFlag(c)
-	f.target.addSoftDeleteFlag(c)
-	f.target.addStoreFlags(c, a.Env)
+	f.target.AddSoftDeleteFlag(c)
+	f.target.AddStoreFlags(c, a.Env)
 	cmdutil.AddReaderFlag(c)
 	cmdutil.UseProfile(c)
 	return c
 }
 
 func (a app) checkHasNoKeyring(ctx context.Context, f *runFlags, target string) error {
-	store, err := f.target.openStore(a.App, target, true) // the whole directory may be gone
+	store, err := f.target.OpenStore(a.App, target, true) // the whole directory may be gone
 	if err != nil {
 		return err
 	}

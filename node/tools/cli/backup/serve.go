@@ -35,7 +35,7 @@ func (a app) serveCmd() *cobra.Command {
 		Example: "  concordat backup serve s3://backups/banking --s3-endpoint https://s3.example:9000 --listen 127.0.0.1:8100",
 		Args:    cmdutil.ExactArgs(1, "the location of the backup"),
 		RunE: func(c *cobra.Command, args []string) error {
-			store, err := target.openStore(a.App, args[0], false)
+			store, err := target.OpenStore(a.App, args[0], false)
 			if err != nil {
 				return err
 			}
@@ -43,7 +43,7 @@ func (a app) serveCmd() *cobra.Command {
 		},
 	}
 	c.Flags().StringVar(&listen, "listen", "127.0.0.1:8100", "address to listen on, HOST:PORT")
-	target.addStoreFlags(c, a.Env)
+	target.AddStoreFlags(c, a.Env)
 	return c
 }
 

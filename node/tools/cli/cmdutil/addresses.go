@@ -10,50 +10,16 @@ import (
 
 	"concordat/node/client"
 	"concordat/node/client/profile"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/operate/knownurls"
 	"concordat/node/tools/operate/seeds"
 )
-
-// KnownURLs returns a profile's seeds, with the addresses that its commands and its follower have
-// learnt. It asks no node.
-func KnownURLs(p *profile.Profile) []string {
-	return seeds.Read(p.NodesFile(), p.URLs).URLs(readFollowedURLs(p)...)
-}
-
-func readFollowedURLs(p *profile.Profile) []string {
-	if p.Memory == "" {
-		return nil
-	}
-	status, err := follow.MemoryOf(p.Memory).Status()
-	if err != nil {
-		return nil
-	}
-	return status.SeatURLs
-}
-
-// learnURLs is like KnownURLs, but first asks the service of a certificate, and leaves retired
-// nodes out. save keeps its answer.
-func learnURLs(ctx context.Context, p *profile.Profile, cert []byte) (urls []string, save func()) {
-	book, followed := seeds.Read(p.NodesFile(), p.URLs), readFollowedURLs(p)
-	service, err := client.New(client.Options{URL: strings.Join(p.URLs, ","), ServiceCert: cert})
-	if err != nil {
-		return p.URLs, func() {} // the command reports that
-	}
-	defer service.Close()
-	hasChanged := book.Refresh(ctx, service, followed...)
-	return book.CurrentURLs(followed...), func() {
-		if hasChanged && p.NodesFile() != "" {
-			_ = book.Write(p.NodesFile()) // in a folder that is read-only, each command learns anew
-		}
-	}
-}
 
 // filledAnnotation of the flag --url has the value that a profile gave it.
 const filledAnnotation = "filled"
 
 func (l commandLine) fillURLs(p *profile.Profile) {
 	if !l.given("url") && len(p.URLs) > 0 {
-		urls := strings.Join(KnownURLs(p), ",")
+		urls := strings.Join(knownurls.Of(p), ",")
 		l.fill("url", urls)
 		_ = l.cmd.Flags().SetAnnotation("url", filledAnnotation, []string{urls}) // the flag exists
 	}
@@ -72,7 +38,7 @@ func learnURL(ctx context.Context, c *cobra.Command, url string, cert []byte) (s
 	if len(filled) == 0 || filled[0] != url {
 		return withoutRetired(ctx, url, cert), func() {}
 	}
-	urls, save := learnURLs(ctx, ActiveProfile(c), cert)
+	urls, save := knownurls.Learn(ctx, ActiveProfile(c), cert)
 	return strings.Join(urls, ","), save
 }
 

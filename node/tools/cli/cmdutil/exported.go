@@ -14,6 +14,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/client/profile"
 	"concordat/node/tools/govern/founding"
+	"concordat/node/tools/operate/knownurls"
 )
 
 // ReadExportState returns nil unless the folder of a profile has an export. p may be nil.
@@ -42,7 +43,7 @@ func UpdateAuthority(ctx context.Context, log io.Writer, p *profile.Profile) {
 		return // the command reports that
 	}
 	service, err := client.New(client.Options{
-		URL: strings.Join(KnownURLs(p), ","), ServiceCert: cert,
+		URL: strings.Join(knownurls.Of(p), ","), ServiceCert: cert,
 	})
 	if err == nil {
 		defer service.Close()
@@ -53,14 +54,14 @@ func UpdateAuthority(ctx context.Context, log io.Writer, p *profile.Profile) {
 // LearnURLs brings the authority of a profile up to date, and returns the nodes' addresses.
 func LearnURLs(ctx context.Context, log io.Writer, p *profile.Profile) []string {
 	if p.Invitation != "" {
-		return KnownURLs(p)
+		return knownurls.Of(p)
 	}
 	UpdateAuthority(ctx, log, p)
 	if cert, err := ReadServiceCert(p.ServiceCert); err == nil { // the export reports an error
-		_, save := learnURLs(ctx, p, cert)
+		_, save := knownurls.Learn(ctx, p, cert)
 		save()
 	}
-	return KnownURLs(p)
+	return knownurls.Of(p)
 }
 
 // LinkAddress is the value of a flag with the HOST:PORT of a follower.

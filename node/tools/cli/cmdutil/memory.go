@@ -18,6 +18,7 @@ import (
 	"concordat/node/client/profile"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/govern/attempts"
+	"concordat/node/tools/operate/knownurls"
 )
 
 // MemoryFlags names what a member's follower remembers, and the risks that the member accepts.
@@ -120,7 +121,7 @@ func (l commandLine) listKnownURLs() []string {
 	given := l.value("url") + "," + l.app.Env("CONCORDAT_URL")
 	urls := strings.Fields(strings.ReplaceAll(given, ",", " "))
 	if p := l.nearestProfile(); p != nil {
-		urls = append(urls, KnownURLs(p)...)
+		urls = append(urls, knownurls.Of(p)...)
 	}
 	return urls
 }

@@ -31,7 +31,6 @@ import (
 	"concordat/node/cluster"
 	"concordat/node/host/outputs"
 	"concordat/node/host/run"
-	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/govern/founding"
@@ -48,7 +47,7 @@ type followFlags struct {
 	learn              bool
 	maxUnsigned        int // MiB
 	recoveryKeys       []string
-	policy             attest.Policy
+	policy             cmdutil.EvidenceFlags
 
 	filter            follow.Filter
 	after, feed       string

@@ -12,6 +12,7 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/govern/founding"
+	"concordat/node/tools/operate/knownurls"
 )
 
 // sourcesOfProfile returns the sources to follow: the arguments, or else the profile's addresses.
@@ -34,7 +35,7 @@ func (a app) sourcesOfProfile(c *cobra.Command, f *followFlags, args []string) (
 		a.ApplyMember(c, p)
 	}
 	f.learn = true
-	return cmdutil.KnownURLs(p), nil
+	return knownurls.Of(p), nil
 }
 
 // checkNotLeftBehind refuses the profile's folder if the member's follower has gone on in another,

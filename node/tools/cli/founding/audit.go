@@ -21,8 +21,8 @@ import (
 	evidence "concordat/node/attest"
 	"concordat/node/attest/dcap"
 	"concordat/node/cluster"
-	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/enclave/nodeevidence"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/govern/founding"
 )
@@ -85,12 +85,12 @@ func (x *audit) follow(ctx context.Context, from follow.Source) error {
 }
 
 // newPolicy accepts whatever members can list. ReadPresent holds nodes to what they have listed.
-func (x *audit) newPolicy() *attest.Policy {
+func (x *audit) newPolicy() *cmdutil.EvidenceFlags {
 	words := append([]string{"virtual"}, x.allow...)
 	for _, status := range dcap.AcceptableStatuses() {
 		words = append(words, string(status))
 	}
-	policy := new(attest.Policy)
+	policy := new(cmdutil.EvidenceFlags)
 	policy.AllowByDefault(words)
 	return policy
 }
@@ -105,7 +105,7 @@ func (x *audit) read(ctx context.Context, f *follow.Follower) (err error) {
 		return fmt.Errorf("%w: this ledger has no signature", founding.ErrRefused)
 	}
 	f.State(func(tx *kv.Tx) {
-		x.present, err = founding.ReadPresent(tx, x.allow, attest.NewPastVerifier)
+		x.present, err = founding.ReadPresent(tx, x.allow, nodeevidence.NewPastVerifier)
 	})
 	if err != nil {
 		return err

@@ -18,8 +18,8 @@ import (
 	"concordat/node/client/credential"
 	"concordat/node/client/profile"
 	"concordat/node/serve/endpoints/native"
-	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/enclave/nodeevidence"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/govern/founding"
 )
@@ -77,10 +77,10 @@ func (a app) newActor(f *founding.Folder, inv *founding.Invitation,
 // newObserver returns an actor without its member.
 func (a app) newObserver(inv *founding.Invitation) (actor founding.Actor, err error) {
 	actor.Say = func(text string) { fmt.Fprintln(a.Err, escape.Line(text)) }
-	if actor.Verifier, err = attest.NewVerifier(inv.Code.Allowed()); err != nil {
-		return actor, err
+	if actor.Verifier, err = nodeevidence.NewVerifier(inv.Code.Allowed()); err != nil {
+		return actor, cmdutil.ExplainUnknownWord(err)
 	}
-	actor.PastVerifier, err = attest.NewPastVerifier(inv.Code.Allowed())
+	actor.PastVerifier, err = nodeevidence.NewPastVerifier(inv.Code.Allowed())
 	return actor, err
 }
 
@@ -97,7 +97,7 @@ func withExitCode(err error) error {
 	case errors.As(err, new(*founding.Waiting)):
 		return cmdutil.NotReady(fmt.Errorf("still %w: run this command again when that node runs, or add --wait. If it is gone, name another with `concordat join URL`; if all disks are lost, run `concordat recover start BACKUP`", err))
 	}
-	return cmdutil.WithCopyExitCode(err)
+	return cmdutil.WithCopyExitCode(cmdutil.ExplainUnknownWord(err))
 }
 
 // addressFlags say where an organisation's node is.

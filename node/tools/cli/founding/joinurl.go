@@ -17,8 +17,8 @@ import (
 	"concordat/ledger/base/retry"
 	"concordat/node/client"
 	"concordat/node/client/credential"
-	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/enclave/nodeevidence"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/operate/seeds"
@@ -77,8 +77,8 @@ func (a app) newLateJoin(f *joinFlags, files credential.Reader,
 	if err != nil {
 		return nil, err
 	}
-	if _, err := attest.NewVerifier(f.allow); err != nil {
-		return nil, err
+	if _, err := nodeevidence.NewVerifier(f.allow); err != nil {
+		return nil, cmdutil.ExplainUnknownWord(err)
 	}
 	if j.bare != nil {
 		j.at, err = f.forFolder(j.bare.Folder())

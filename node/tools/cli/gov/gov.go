@@ -16,6 +16,7 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/govern/briefing"
 	"concordat/node/tools/govern/review"
+	"concordat/node/tools/shared/commitwait"
 )
 
 // memberFlags name the signing member, and the time to wait for commit.
@@ -115,7 +116,7 @@ func (a app) reportProposal(ctx context.Context, f *memberFlags, service *client
 	if waitErr == nil && p.State == "Open" && result.CannotPass == "" {
 		a.adviseReview(p.ID)
 	}
-	return cmp.Or(waitErr, cmdutil.CheckNotRejected(p, memberID))
+	return cmp.Or(waitErr, commitwait.CheckNotRejected(p, memberID))
 }
 
 // app is the invocation of the program that runs a command of this package.

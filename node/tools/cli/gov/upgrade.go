@@ -10,13 +10,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/cli/operate"
 	"concordat/node/tools/govern/upgrade"
 )
 
 func (a app) upgradeCmd() *cobra.Command {
 	var f proposeFlags
-	var code operate.UpgradeFlags
+	var code cmdutil.UpgradeFlags
 	c := &cobra.Command{
 		Use:   "upgrade [PROGRAM]",
 		Short: "Propose that all nodes move to new code",

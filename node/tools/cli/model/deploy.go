@@ -20,11 +20,10 @@ import (
 	"concordat/ledger/base/silence"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/cli/gov"
 )
 
-func (a app) proposeCmd() *cobra.Command {
-	c := gov.ActionCommand(a.App, "set_model")
+// proposeCmd adapts the command of the action set_model.
+func (a app) proposeCmd(c *cobra.Command) *cobra.Command {
 	c.Use, c.Short = "propose FILE", "Check a model's file, and propose to vote it in"
 	c.Long = "Loads the file as a node would, and makes the action set_model with its digest and size. The file is not sent.\n" +
 		"With --member-cert and --member-key it submits the proposal; --vote also votes for it. Without them it prints the proposal.\n" +

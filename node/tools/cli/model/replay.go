@@ -20,7 +20,6 @@ import (
 	"concordat/js-apps/onnx/protocol"
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
-	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/cmdutil"
 )
 
@@ -31,7 +30,7 @@ type replayFlags struct {
 	claims, receipt             string
 	remote                      bool
 	cert, key, pin, transaction string
-	policy                      attest.Policy
+	policy                      cmdutil.EvidenceFlags
 }
 
 func (a app) replayCmd() *cobra.Command {

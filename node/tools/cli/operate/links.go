@@ -21,7 +21,7 @@ import (
 	"concordat/node/client/profile"
 	"concordat/node/cluster/transfer/catchup"
 	"concordat/node/host/config"
-	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/operate/knownurls"
 	"concordat/node/tools/operate/ownnode"
 	"concordat/node/tools/operate/seeds"
 )
@@ -80,7 +80,7 @@ func listOtherNodes(ctx context.Context, c *config.Node) []string {
 		certFile = c.Command.ServiceCert
 	}
 	if p, _ := profile.ReadFolder("."); p != nil { // other commands report a bad one
-		known, certFile = append(known, cmdutil.KnownURLs(p)...), cmp.Or(p.ServiceCert, certFile)
+		known, certFile = append(known, knownurls.Of(p)...), cmp.Or(p.ServiceCert, certFile)
 	}
 	withoutOwn := func(urls []string) []string {
 		return slices.DeleteFunc(urls, func(url string) bool { return ownnode.HasURL(own, url) })

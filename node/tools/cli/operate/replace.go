@@ -248,7 +248,7 @@ func (f *proposerFlags) proposeAndVote(ctx context.Context, a *cmdutil.App, serv
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = cmdutil.NotReady(fmt.Errorf("%w: proposal %s may still commit, so ask `concordat gov show` before you propose it again", err, p.ID))
 	}
-	return p, cmp.Or(err, cmdutil.CheckNotRejected(p, m.ID))
+	return p, cmp.Or(err, commitwait.CheckNotRejected(p, m.ID))
 }
 
 // writeText prints what became of the submitted proposal.

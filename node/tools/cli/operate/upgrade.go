@@ -8,66 +8,17 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"concordat/governance/tables"
 	"concordat/ledger/base/atomicfile"
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/govern/upgrade"
 )
-
-// UpgradeFlags name the new code, for `upgrade plan` and `gov upgrade`.
-type UpgradeFlags struct {
-	request   upgrade.Request
-	trialDays int
-}
-
-// AddFlags declares the flags.
-func (f *UpgradeFlags) AddFlags(c *cobra.Command) {
-	r := &f.request
-	c.Flags().StringVar(&r.Measurement, "measurement", "", "of the new code, on SEV-SNP, SGX or TDX")
-	c.Flags().StringVar(&r.HostData, "host-data", "",
-		"of the new code, on SEV-SNP; on the virtual platform the program's SHA-256")
-	c.Flags().BoolVar(&r.Unattended, "unattended", false,
-		"also prepare the service to come back from a power cut by itself")
-	c.Flags().IntVar(&f.trialDays, "trial-days", tables.DefaultTrialDays,
-		"how long the old code stays listed after the last restart")
-	c.Flags().BoolVar(&r.EndTrial, "end-trial", false,
-		"drop the old code now, as members must after a security fix")
-}
-
-// Fetch asks the service how far the upgrade is. args may name the new program.
-func (f *UpgradeFlags) Fetch(c *cobra.Command, service *client.Client,
-	args []string) (*upgrade.State, error) {
-	r := f.request
-	if len(args) > 0 {
-		r.Program = args[0]
-	}
-	if c.Flags().Changed("trial-days") {
-		r.TrialDays = &f.trialDays
-	}
-	if p := cmdutil.ActiveProfile(c); p != nil && p.MemberCert != "" {
-		r.Folder = filepath.Dir(p.MemberCert)
-	}
-	s, err := upgrade.Fetch(c.Context(), service, &r)
-	if _, lacks := errors.AsType[upgrade.UnsupportedError](err); lacks {
-		return nil, cmdutil.Refused(err)
-	}
-	return s, markMisuse(err)
-}
-
-func markMisuse(err error) error {
-	if _, misused := errors.AsType[upgrade.RequestError](err); misused {
-		return cmdutil.Usagef("%w", err)
-	}
-	return err
-}
 
 // UpgradeCommand returns `concordat upgrade`.
 func UpgradeCommand(base *cmdutil.App) *cobra.Command {
@@ -83,12 +34,12 @@ type upgradePlanner struct {
 	*cmdutil.App
 	service cmdutil.ServiceFlags
 	signer  cmdutil.SignerFlags
-	code    UpgradeFlags
+	code    cmdutil.UpgradeFlags
 }
 
 func planCommand(base *cmdutil.App) *cobra.Command {
 	p := upgradePlanner{App: base}
-	p.code.request.PlanOnly = true
+	p.code.Request.PlanOnly = true
 	c := &cobra.Command{
 		Use:   "plan [PROGRAM]",
 		Short: "Say what members and operators do for an upgrade, and what is done",
@@ -199,7 +150,7 @@ func configCommand(a *cmdutil.App) *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error {
 			changed, err := rewriteConfig(a, args[0], platform)
 			if err != nil {
-				return markMisuse(err)
+				return cmdutil.MarkMisuse(err)
 			}
 			return a.Print(map[string]any{"changed": append([]string{}, changed...)}, func(w io.Writer) {
 				fmt.Fprintf(w, "Changed: %s.\n", cmp.Or(strings.Join(changed, ", "), "nothing"))

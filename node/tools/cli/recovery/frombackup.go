@@ -10,14 +10,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/node/client/profile"
-	places "concordat/node/tools/cli/backup"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/founding"
 )
 
 // backupFlags say how to read a backup, and where the member's node is.
 type backupFlags struct {
-	place   places.PlaceFlags
+	place   cmdutil.StoreFlags
 	rebuild founding.Rebuild
 	cmd     *cobra.Command
 	// name is the backup from which `recover approve` rebuilt the folder, "" for none.
@@ -28,7 +27,7 @@ func (f *backupFlags) activeProfile() *profile.Profile { return cmdutil.ActivePr
 
 func (f *backupFlags) addFlags(c *cobra.Command, env func(string) string) {
 	f.cmd = c
-	f.place.AddFlags(c, env)
+	f.place.AddStoreFlags(c, env)
 	f.rebuild.AddFlags(c)
 }
 
@@ -58,7 +57,7 @@ func (a app) rebuildForApproval(ctx context.Context, c *cobra.Command, f *approv
 		return err
 	}
 	defer os.RemoveAll(scratch)
-	place, err := f.backup.place.Open(ctx, a.App, name, scratch)
+	place, err := f.backup.place.OpenPlace(ctx, a.App, name, scratch)
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"concordat/governance/action"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/shared/commitwait"
 )
 
 const stateOpen = "Open" // of a proposal
@@ -129,7 +130,7 @@ func (r *approval) propose(ctx context.Context, n *contact, proposal any) error 
 		return err
 	}
 	r.proposal = p.ID
-	return cmp.Or(n.WaitCommitted(ctx, p.TxID), cmdutil.CheckNotRejected(p, r.member.ID))
+	return cmp.Or(n.WaitCommitted(ctx, p.TxID), commitwait.CheckNotRejected(p, r.member.ID))
 }
 
 // castBallot votes, unless the proposal would fail now, as it does without a quorum of seats.
@@ -146,7 +147,7 @@ func (r *approval) castBallot(ctx context.Context, n *contact, d *client.Dossier
 	}
 	r.report.Voted = true
 	r.tell("you voted for proposal " + d.ID)
-	return cmp.Or(n.WaitCommitted(ctx, p.TxID), cmdutil.CheckNotRejected(p, r.member.ID))
+	return cmp.Or(n.WaitCommitted(ctx, p.TxID), commitwait.CheckNotRejected(p, r.member.ID))
 }
 
 // withdrawSpareProposal withdraws the member's proposal if another one has decided. It would change

@@ -24,7 +24,7 @@ type Restorer struct{ flags startFlags }
 
 // AddFlags declares the flags of the backup's store and of the keyring.
 func (r *Restorer) AddFlags(c *cobra.Command, env func(string) string) {
-	r.flags.place.AddFlags(c, env)
+	r.flags.place.AddStoreFlags(c, env)
 	r.flags.keyring.addLossFlag(c)
 }
 

@@ -15,7 +15,6 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/share"
 	"concordat/node/client"
-	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/cmdutil"
 )
 
@@ -33,7 +32,7 @@ type shareFlags struct {
 	dryRun, wait, checkOnly bool
 	commit                  cmdutil.CommitFlags
 	pin                     string
-	policy                  attest.Policy
+	policy                  cmdutil.EvidenceFlags
 	memory                  cmdutil.MemoryFlags
 }
 

@@ -206,7 +206,7 @@ func (s *start) readBackup(ctx context.Context, scratch string) (err error) {
 	if err != nil {
 		return err
 	}
-	place, err := s.flags.place.Open(ctx, s.App, s.copy, scratch)
+	place, err := s.flags.place.OpenPlace(ctx, s.App, s.copy, scratch)
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,6 @@ import (
 	"concordat/ledger/witness"
 	"concordat/node/client"
 	"concordat/node/cluster/membership"
-	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/govern/founding"
@@ -28,7 +27,7 @@ import (
 type memberTrust struct {
 	certFile  string
 	certs     []*x509.Certificate // of services and authorities
-	policy    *attest.Policy
+	policy    *cmdutil.EvidenceFlags
 	verifyPin func(*client.Evidence) error // nil without a pin
 	newCode   newCode
 	followers []*followerMemory

@@ -6,6 +6,7 @@ import (
 	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/govern/move"
+	"concordat/node/tools/operate/knownurls"
 )
 
 // prepareNode carries out a move that members have accepted. Whatever fails, the node still starts.
@@ -14,7 +15,7 @@ func (s *Site) prepareNode(ctx context.Context) func(context.Context) bool {
 	var urls []string
 	var cert []byte
 	if p, _ := profile.ReadFolder(s.dir); p != nil { // Open has reported a bad one
-		urls = cmdutil.KnownURLs(p)
+		urls = knownurls.Of(p)
 		cert, _ = cmdutil.ReadServiceCert(p.ServiceCert) // the node has one too
 	}
 	outcome, err := move.Folder(s.dir).Prepare(ctx, urls, cert)

@@ -10,7 +10,6 @@ import (
 
 	"concordat/node/client/credential"
 	"concordat/node/tools/audit/explorer"
-	"concordat/node/tools/cli/backup"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/shared/webui"
 )
@@ -48,7 +47,7 @@ func (a app) exploreCmd() *cobra.Command {
 			return cmdutil.AtLeastOne("the ledger's directories")(c, args)
 		},
 		RunE: func(c *cobra.Command, args []string) error {
-			backup.WarnOfTail(a.App, args)
+			a.WarnOfTail(args)
 			if f.nodeSignatures && f.serviceCert == "" {
 				a.Warn("--accept-node-signatures has no effect without --service-cert")
 			}
