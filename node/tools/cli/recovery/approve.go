@@ -1,35 +1,28 @@
-// approve.go is a member's whole part of a recovery. Each step reads from the service what is left
-// to do, so the command may be stopped and run again at any time.
+// approve.go is `concordat recover approve`. Package approve has its rules.
 
 package recovery
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"concordat/ledger"
 	"concordat/ledger/base/escape"
-	"concordat/ledger/base/retry"
-	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
+	"concordat/node/tools/recover/approve"
+	"concordat/node/tools/recover/recoveryplan"
 )
 
-const (
-	// approveTimeout is how long the command waits for other people by default.
-	approveTimeout = time.Hour
-	// approveInterval is the time between two looks at a service that waits.
-	approveInterval = 250 * time.Millisecond
-)
+// approveTimeout is how long the command waits for other people by default.
+const approveTimeout = time.Hour
 
 type approveFlags struct {
 	shareFlags
@@ -109,185 +102,97 @@ func (f *approveFlags) urls() []string {
 	return strings.Split(strings.ReplaceAll(f.URL, " ", ""), ",")
 }
 
-// approval is one run of the command.
-type approval struct {
-	app
-	flags  *approveFlags
-	member *client.Member
-	trust  *memberTrust
-	report approveReport
-	// ballot is the yes that the last check of the member's memory allows.
-	ballot string
-	// proposal is the id of the member's own one, "" if this run made none.
-	proposal string
-	// unrelated has the ids of proposals that are about something else.
-	unrelated map[string]bool
-	share     []byte // decrypted; kept, so that a passphrase is asked for once
-	sealed    []byte // the ciphertext of share
-	submitted *client.Submission
-	told      map[string]bool
-}
-
-// approveReport is the output of approve.
-type approveReport struct {
-	MemberID string `json:"member_id"`
-	Open     bool   `json:"open"`
-	// Kept is the successor that the member agreed to, nil before that.
-	Kept *keptView `json:"recovery,omitempty"`
-	// Silent names the nodes that gave no answer when the member agreed.
-	Silent []string `json:"silent,omitempty"`
-	// Voted and ShareSubmitted tell what this run has sent.
-	Voted          bool   `json:"voted"`
-	ShareSubmitted bool   `json:"share_submitted"`
-	WaitingFor     string `json:"waiting_for,omitempty"`
-	// NewCert is the certificate of the open service, if --service-cert does not cover it.
-	NewCert string `json:"new_service_certificate,omitempty"`
-	// Left has the steps that make the organisation as well set up as it was before.
-	Left []string `json:"steps_left,omitempty"`
-}
-
-func (a app) runApprove(ctx context.Context, f *approveFlags) (err error) {
+func (a app) runApprove(ctx context.Context, f *approveFlags) error {
 	if err := f.validate(); err != nil {
 		return err
 	}
-	r := &approval{app: a, flags: f, unrelated: map[string]bool{}, told: map[string]bool{}}
-	if r.member, err = f.signer.LoadMember(&f.ServiceFlags); err != nil {
-		return err
-	}
-	r.report.MemberID = r.member.ID
-	if r.trust, err = a.loadTrust(ctx, f, r.member.ID); err != nil {
-		return err
+	approval, err := a.newApproval(ctx, f)
+	if err != nil {
+		return withExitCode(err)
 	}
 	ctx, stop := cmdutil.CancelOnSignal(ctx)
 	defer stop()
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
-	if err := r.stepUntilOpen(ctx); err != nil {
-		return err
+	r, err := approval.Run(ctx)
+	if err != nil {
+		return withExitCode(err)
 	}
-	if err := a.Print(&r.report, r.report.writeText); err != nil || r.report.Open {
+	if err := a.Print(r, func(w io.Writer) { writeReport(w, r) }); err != nil || r.Open {
 		return err
 	}
 	return cmdutil.NotReady(fmt.Errorf("the service is not open yet: %s; `concordat recover approve` goes on from here",
-		r.report.WaitingFor))
+		r.WaitingFor))
 }
 
-// stepUntilOpen returns nil when the service is open, or when the command may wait no longer.
-func (r *approval) stepUntilOpen(ctx context.Context) error {
-	var repeats cmdutil.RepeatFilter
-	for {
-		err := r.step(ctx)
-		switch {
-		case r.report.Open:
-			r.report.WaitingFor = ""
-			return nil
-		case ctx.Err() != nil: // a step that was cut short knows less than the one before
-			r.report.WaitingFor = cmp.Or(r.report.WaitingFor, "the command was stopped")
-			return nil
-		case err == nil:
-			continue
-		case !isPassing(err):
-			return err
-		}
-		if r.report.WaitingFor = err.Error(); !r.flags.wait {
-			return nil
-		}
-		if repeats.Passes(r.report.WaitingFor, time.Now()) {
-			r.tell("waiting: " + r.report.WaitingFor)
-		}
-		if retry.Sleep(ctx, approveInterval) != nil {
-			return nil
+// newApproval reads the files that the flags name.
+func (a app) newApproval(ctx context.Context, f *approveFlags) (_ *approve.Approval, err error) {
+	o := approve.Options{
+		URLs: f.urls(), CertFile: f.Cert, VerifyNode: f.policy.VerifyNode, NewCode: f.newCode,
+		HasBackup: f.backup.name != "", Waits: f.wait, Person: &approver{app: a, flags: f},
+	}
+	if o.Member, err = f.signer.LoadMember(&f.ServiceFlags); err != nil {
+		return nil, err
+	}
+	if o.Trusted, err = f.Connect(); err != nil {
+		return nil, err
+	}
+	if f.pin != "" {
+		if o.VerifyPin, err = f.policy.LoadPinVerifier(f.pin); err != nil {
+			return nil, err
 		}
 	}
+	o.NewGuard = func(c *client.Client) (*follow.Guard, error) {
+		return f.memory.NewGuard(a.App, c, o.Member.ID)
+	}
+	if f.recoveryKey != "" || f.share != "" {
+		o.OpenShare = func(sealed []byte) ([]byte, error) {
+			return a.decryptShare(&f.shareFlags, sealed, o.Member.ID)
+		}
+	}
+	return approve.New(ctx, o)
 }
 
-// waitError says for what the service waits.
-type waitError string
-
-func (w waitError) Error() string { return string(w) }
-
-func waitingf(format string, args ...any) error { return waitError(fmt.Sprintf(format, args...)) }
-
-// isPassing reports whether a later step may go better. Nodes of a recovery come and go.
-func isPassing(err error) bool {
-	switch code := cmdutil.ExitCode(err); {
-	case errors.Is(err, errNothingToApprove):
-		return false
-	case code != cmdutil.ExitError:
-		return code == cmdutil.ExitNotReady
-	}
-	if s, ok := errors.AsType[*client.ServiceError](err); ok {
-		return s.Status >= http.StatusInternalServerError || isOvertaken(s)
-	}
-	return errors.As(err, new(waitError)) || errors.As(err, new(*url.Error)) ||
-		errors.Is(err, client.ErrNoLeader)
-}
-
-// isOvertaken reports whether a request was refused because another one came first.
-func isOvertaken(s *client.ServiceError) bool {
-	switch s.Code {
-	case "ProposalNotOpen", "VoteAlreadyExists", "ProposalReplay", "NodeAlreadyRecovering",
-		"ServiceNotWaitingForRecoveryShares",
-		"ProposalNotFound": // a later proposal removes an accepted one
-		return true
-	}
-	return false
-}
-
-// tell prints a line, unless this run has printed it.
-func (r *approval) tell(text string) {
-	if !r.told[text] {
-		r.told[text] = true
-		fmt.Fprintln(r.Err, escape.Line(text))
-	}
-}
-
-// step does the next thing that the member can do. It returns nil if it has done something.
-func (r *approval) step(ctx context.Context) error {
-	n, err := r.findNode(ctx)
-	if err != nil {
-		return err
-	}
-	defer n.Close()
+// withExitCode adds the exit code to an error of package approve.
+func withExitCode(err error) error {
 	switch {
-	case n.Status == statusOpen:
-		return r.finish(ctx, n)
-	case r.report.Kept == nil:
-		return r.review(ctx, n)
-	case n.Status == statusWaiting:
-		return r.handInShare(ctx, n)
+	case errors.Is(err, approve.ErrRefused):
+		return cmdutil.Refused(err)
+	case errors.Is(err, approve.ErrNotReady):
+		return cmdutil.NotReady(err)
+	case errors.Is(err, approve.ErrShareNeeded):
+		return cmdutil.UsageError(err)
 	}
-	return r.vote(ctx, n)
+	return cmdutil.WithGuardExitCode(err)
 }
 
-// review shows what a successor keeps, and asks. It leaves no trace.
-func (r *approval) review(ctx context.Context, n *contact) error {
-	kept, err := r.describeKept(ctx, n)
-	if err != nil {
-		return err
+// approver is the approve.Person at a terminal.
+type approver struct {
+	app
+	flags   *approveFlags
+	repeats cmdutil.RepeatFilter
+}
+
+func (p *approver) Tell(text string) { fmt.Fprintln(p.Err, escape.Line(text)) }
+
+func (p *approver) TellWait(reason string) {
+	if p.repeats.Passes(reason, time.Now()) {
+		p.Tell("waiting: " + reason)
 	}
-	g, err := r.newGuard(n)
-	if err != nil {
-		return err
-	}
-	g.DryRun, g.Notify = true, func(text string) {
-		kept.Memory, r.told[text] = append(kept.Memory, text), true
-	}
-	g.OnRisk = func(risk string) { kept.Risks = append(kept.Risks, risk) }
-	var silent []string
-	g.OnSilent = func(node string) { silent = append(silent, node) }
-	if kept.LostFrom, err = g.Check(ctx, n.info); err != nil {
-		return cmdutil.WithGuardExitCode(err)
-	}
-	kept.writeText(r.Err)
-	for _, node := range silent {
-		r.tell(follow.SilenceWarning(node))
-	}
-	if !r.flags.yes && r.CanPrompt() && !r.Confirm(ctx, approvalQuestion(silent)) {
-		return errors.New("nothing was signed")
-	}
-	r.report.Kept, r.report.Silent = kept, silent
-	return nil
+}
+
+func (p *approver) Show(k *approve.Kept) { writeKept(p.Err, k) }
+
+func (p *approver) Agrees(ctx context.Context, silent []string) bool {
+	return p.flags.yes || !p.CanPrompt() || p.Confirm(ctx, approvalQuestion(silent))
+}
+
+func (p *approver) FindUndone(ctx context.Context, c *client.Client,
+	last ledger.TxID) *recoveryplan.Undone {
+	f := p.flags
+	h, closeHand := openHand(ctx, f.backup.activeProfile(), f.memory.Path, f.backup.name)
+	defer closeHand()
+	return h.Undone(ctx, recoveryplan.NodeLedger(c), last)
 }
 
 // approvalQuestion takes one answer, also if nodes are silent, as scripts at a terminal expect.
@@ -299,102 +204,40 @@ func approvalQuestion(silent []string) string {
 	return "Is each silent node off? Answer yes only if its operator has told you so.\n" + question
 }
 
-// newGuard returns the guard for a successor whose certificate may have come from a stranger.
-func (r *approval) newGuard(n *contact) (*follow.Guard, error) {
-	g, err := r.flags.memory.NewGuard(r.App, n.Client, r.member.ID)
-	if err != nil {
-		return nil, err
+func writeKept(w io.Writer, k *approve.Kept) {
+	line := func(label, format string, args ...any) {
+		fmt.Fprintf(w, "  %-8s %s\n", label, escape.Line(fmt.Sprintf(format, args...)))
 	}
-	g.Accept.Code = r.trust.verifyPin != nil || r.trust.covers(n.service, "") ||
-		len(r.trust.newCode) > 0
-	g.HasBackup = r.flags.backup.name != ""
-	for _, cert := range r.trust.certs {
-		g.KnownCerts = append(g.KnownCerts, keys.CertPEM(cert.Raw)...)
+	fmt.Fprintf(w, "service %.8s recovers service %.8s\n", k.Service, k.Previous)
+	if k.SignedAt.IsZero() {
+		line("keeps", "all transactions up to %s; the node does not tell its time", k.Last)
+	} else {
+		line("keeps", "all transactions up to %s, signed at %s", k.Last, k.SignedAt.Format(time.RFC3339))
 	}
-	return g, nil
+	if k.LostFrom > 0 {
+		line("LOSES", "any transactions that were committed from %d on", k.LostFrom)
+	}
+	for _, risk := range k.Risks {
+		line("RISK", "%s", risk)
+	}
+	line("nodes", "%s", strings.Join(k.Nodes, ", "))
+	if len(k.VacantSeats) > 0 {
+		line("vacant", "%s", strings.Join(k.VacantSeats, ", "))
+	}
+	if k.Code == "" {
+		line("code", "NOT checked, since you brought this service's certificate: its nodes can read your share; --pin checks them")
+	} else {
+		line("code", "every node proves to run %s", k.Code)
+	}
+	for _, text := range k.Memory {
+		line("memory", "%s", text)
+	}
+	if len(k.Memory) == 0 && k.LostFrom == 0 {
+		line("memory", "NO follower was asked: compare the last transaction with other members")
+	}
 }
 
-// checkBeforeSending runs before each message that helps to open the service. Since the last one,
-// the follower may have verified more, and nodes may have joined. Under sealing a vote alone gives
-// those the secrets.
-func (r *approval) checkBeforeSending(ctx context.Context, n *contact) error {
-	if err := n.checkHolders(ctx); err != nil {
-		return err
-	}
-	g, err := r.newGuard(n)
-	if err != nil {
-		return err
-	}
-	g.Member, g.Notify = r.member, r.tell
-	r.ballot, err = g.CheckBallot(ctx, client.BallotYes)
-	return cmdutil.WithGuardExitCode(err)
-}
-
-// handInShare submits the member's share, if the service needs it.
-func (r *approval) handInShare(ctx context.Context, n *contact) error {
-	r.withdrawSpareProposal(ctx, n)
-	switch s := r.submitted; {
-	case n.previous.Unsealed || s != nil && s.Missing() == 0:
-		return errReadsPrivate
-	case s != nil:
-		return waitingf("it has your share, and needed %s then, of other members",
-			escape.Plural(s.Missing(), "more share", "more shares"))
-	}
-	encrypted, err := n.EncryptedShare(ctx, r.member.ID)
-	if client.NotThere(err) {
-		return waitingf("it needs the shares of other members, since you have none")
-	} else if err != nil {
-		return err
-	}
-	if r.flags.recoveryKey == "" && r.flags.share == "" {
-		return cmdutil.Usagef("members have voted, and the service needs your share: name --recovery-key or --share")
-	}
-	if err := r.checkBeforeSending(ctx, n); err != nil {
-		return err
-	}
-	if r.share == nil {
-		if r.share, err = r.decryptShare(&r.flags.shareFlags, encrypted.Share,
-			r.member.ID); err != nil {
-			return err
-		}
-		r.sealed = encrypted.Share
-		return nil // a person may have typed a passphrase meanwhile, so all is checked again
-	}
-	if _, err := verifyShare(r.share, encrypted.Commitments, r.member.ID); err != nil {
-		return err
-	}
-	encrypted.Share = r.sealed // a node that lags may show a share from before the hybrid key
-	s, err := n.SubmitOpenedShare(ctx, r.member, encrypted, r.share)
-	if err != nil {
-		return explainSubmitError(err)
-	}
-	r.report.ShareSubmitted = true
-	if err := n.WaitCommitted(ctx, s.TxID); err != nil {
-		return err
-	}
-	r.submitted = s
-	r.tell("your share is handed in")
-	return nil
-}
-
-// finish waits until an open service serves.
-func (r *approval) finish(ctx context.Context, n *contact) error {
-	a, err := n.Do(ctx, http.MethodGet, "/node/ready/app", nil, nil)
-	if err != nil {
-		return err
-	}
-	if a.Status != http.StatusNoContent {
-		return waitingf("it is about to open")
-	}
-	r.withdrawSpareProposal(ctx, n)
-	if r.report.Open = true; !r.trust.covers(n.service, n.Endorsements()) {
-		r.report.NewCert = string(n.ServiceCert())
-	}
-	r.report.Left = r.listStepsLeft(ctx, n)
-	return nil
-}
-
-func (r *approveReport) writeText(w io.Writer) {
+func writeReport(w io.Writer, r *approve.Report) {
 	switch {
 	case !r.Open:
 		return

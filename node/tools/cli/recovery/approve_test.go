@@ -1,22 +1,26 @@
 package recovery
 
 import (
-	"net/http"
 	"testing"
 
-	"concordat/node/client"
+	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/follow"
+	"concordat/node/tools/recover/approve"
 	"concordat/tests/fixture"
 )
-
-// Members approve at the same time, so the others may decide a proposal before this one's ballot.
-func TestAnOvertakenBallotIsRetried(t *testing.T) {
-	for code, want := range map[string]bool{"ProposalNotFound": true, "ResourceNotFound": false} {
-		err := &client.ServiceError{Status: http.StatusNotFound, Code: code}
-		fixture.Equal(t, isPassing(err), want, code)
-	}
-}
 
 func TestTheQuestionAsksAboutSilentNodes(t *testing.T) {
 	fixture.Equal(t, approvalQuestion(nil), "Help to open this service?")
 	fixture.Contains(t, approvalQuestion([]string{"a"}), "Is each silent node off?")
+}
+
+func TestEachErrorOfAnApprovalHasItsExitCode(t *testing.T) {
+	for err, want := range map[error]int{
+		approve.ErrUnknownCode: cmdutil.ExitRefused, follow.ErrTurnedBack: cmdutil.ExitRefused,
+		approve.ErrNothingToApprove: cmdutil.ExitNotReady, follow.ErrSilent: cmdutil.ExitNotReady,
+		approve.ErrShareNeeded: cmdutil.ExitUsage,
+		approve.ErrDeclined:    cmdutil.ExitError, approve.ErrOtherSuccessor: cmdutil.ExitError,
+	} {
+		fixture.Equal(t, cmdutil.ExitCode(withExitCode(err)), want, err)
+	}
 }

@@ -6,23 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"concordat/ledger/base/escape"
-	"concordat/ledger/keys"
-	"concordat/ledger/share"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
-)
-
-// Statuses of a service.
-const (
-	statusWaiting = "WaitingForRecoveryShares"
-	statusOpen    = "Open"
-	statusOpening = "Opening"
+	"concordat/node/tools/recover/approve"
 )
 
 type shareFlags struct {
@@ -58,7 +49,9 @@ func (a app) submitShareCmd() *cobra.Command {
 		Example: "  concordat recover submit-share --member-cert alice_cert.pem --member-key alice_privk.pem --recovery-key alice_enc_privk.pem\n" +
 			"  concordat recover submit-share --dry-run --member-cert alice_cert.pem --recovery-key alice_enc_privk.pem",
 		Args: cmdutil.ExactArgs(0, "no arguments"),
-		RunE: func(c *cobra.Command, _ []string) error { return a.submitShare(c.Context(), &f) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			return withExitCode(a.submitShare(c.Context(), &f))
+		},
 	}
 	f.addFlags(c, a.Env)
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "open the share and submit nothing")
@@ -92,7 +85,9 @@ func (a app) checkShareCmd() *cobra.Command {
 			"Exit code 4: the share is wrong.",
 		Example: "  concordat recover check-share --member-cert alice_cert.pem --recovery-key alice_enc_privk.pem",
 		Args:    cmdutil.ExactArgs(0, "no arguments"),
-		RunE:    func(c *cobra.Command, _ []string) error { return a.submitShare(c.Context(), &f) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			return withExitCode(a.submitShare(c.Context(), &f))
+		},
 	}
 	f.ServiceFlags.AddFlags(c, a.Env)
 	c.Flags().StringVar(&f.signer.MemberCert, "member-cert", "",
@@ -160,27 +155,27 @@ func (a app) submitShare(ctx context.Context, f *shareFlags) error {
 		MemberID: id, Status: info.Status, DryRun: f.dryRun,
 		Threshold: info.Configuration.RecoveryThreshold,
 	}
-	if err := checkAcceptsShares(info.Status); err != nil && !f.dryRun {
+	if err := approve.CheckAcceptsShares(info.Status); err != nil && !f.dryRun {
 		return err
 	}
 	if err := a.checkOpening(ctx, f, service, info, id, m); err != nil {
 		return err
 	}
-	encrypted, err := service.EncryptedShare(ctx, id)
+	encrypted, err := approve.FetchShare(ctx, service, id)
 	if err != nil {
-		return explainMissingShare(err, id)
+		return err
 	}
 	plain, err := a.decryptShare(f, encrypted.Share, id)
 	if err != nil {
 		return err
 	}
-	if out.Checked, err = verifyShare(plain, encrypted.Commitments, id); err != nil {
+	if out.Checked, err = approve.VerifyShare(plain, encrypted.Commitments, id); err != nil {
 		return err
 	}
 	if f.checkOnly && !out.Checked {
 		return cmdutil.NotReady(errors.New("the recovery key opens the share, but the service deals shares of CCF's format, which cannot be checked: members turn verifiable ones on with set_service_configuration and verifiable_shares, unless the service has the post-quantum rule"))
 	}
-	out.Kind = describeShare(plain)
+	out.Kind = approve.DescribeShare(plain)
 	if f.dryRun {
 		return a.Print(out, out.writeText)
 	}
@@ -196,7 +191,7 @@ func (a app) checkOpening(ctx context.Context, f *shareFlags, service *client.Cl
 	}
 	g.Member, g.DryRun = m, f.dryRun
 	_, err = g.Check(ctx, info)
-	return cmdutil.WithGuardExitCode(err)
+	return err
 }
 
 // loadMember returns the member whose share it is. If nothing is signed, only the certificate is
@@ -216,19 +211,6 @@ func (f *shareFlags) loadMember() (m *client.Member, id string, err error) {
 	return nil, id, err
 }
 
-// checkAcceptsShares returns the reason why a service accepts no share now.
-func checkAcceptsShares(status string) error {
-	switch status {
-	case statusWaiting:
-		return nil
-	case statusOpen:
-		return cmdutil.NotReady(errors.New("the service is open: there is nothing to recover (--dry-run tries a share at any time)"))
-	case statusOpening:
-		return cmdutil.NotReady(errors.New("the service is new and was never open: there is nothing to recover"))
-	}
-	return cmdutil.NotReady(fmt.Errorf("the service is %s: members must accept transition_service_to_open, with the previous and the next service's certificate, before it takes shares", status))
-}
-
 // decryptShare returns the member's decrypted share. It is never printed.
 func (a app) decryptShare(f *shareFlags, sealed []byte, id string) ([]byte, error) {
 	if f.share != "" {
@@ -238,41 +220,7 @@ func (a app) decryptShare(f *shareFlags, sealed []byte, id string) ([]byte, erro
 	if err != nil {
 		return nil, fmt.Errorf("the recovery key: %w", err)
 	}
-	key, err := keys.ParseEncryptionKeyPEM(text)
-	if err != nil {
-		return nil, fmt.Errorf("the recovery key: %w", err)
-	}
-	plain, err := key.Open(keys.ShareFor(id), sealed)
-	if err != nil {
-		cause := ""
-		if !errors.Is(err, keys.ErrDecrypt) { // which has no details
-			cause = " (" + err.Error() + ")"
-		}
-		return nil, cmdutil.Refused(fmt.Errorf("%s does not open the share of member %s%s: name the private part of the encryption key that the service has of this member", f.recoveryKey, cmdutil.ShortID(id), cause))
-	}
-	return plain, validateShareSize(plain)
-}
-
-// explainMissingShare returns the reason why there is no share.
-func explainMissingShare(err error, id string) error {
-	var refused *client.ServiceError
-	if errors.As(err, &refused) && refused.Status == http.StatusNotFound &&
-		refused.Code == "ResourceNotFound" {
-		return cmdutil.Refused(fmt.Errorf("member %s has no recovery share: shares are for active members with an encryption key", cmdutil.ShortID(id)))
-	}
-	return err
-}
-
-// verifyShare checks a verifiable share. Other shares cannot be checked.
-func verifyShare(plain, commitments []byte, id string) (checked bool, err error) {
-	if len(commitments) == 0 {
-		return false, nil
-	}
-	if err := share.Verify(plain, commitments); err != nil {
-		return false,
-			cmdutil.Refused(fmt.Errorf("the share of member %s is wrong: %w: if it is the one that the service shows, have members vote for trigger_recovery_shares_refresh, and ask why", cmdutil.ShortID(id), err))
-	}
-	return true, nil
+	return approve.OpenShare(f.recoveryKey, text, sealed, id)
 }
 
 // readShare reads a share that was decrypted elsewhere.
@@ -287,28 +235,7 @@ func (a app) readShare(path string) ([]byte, error) {
 	if err != nil {
 		return nil, cmdutil.Usagef("--share: want base64 of the opened share")
 	}
-	return plain, validateShareSize(plain)
-}
-
-// legacyShareSize is the length of the shares of CCF before 4.0.9.
-const legacyShareSize = 113
-
-func validateShareSize(plain []byte) error {
-	if len(plain) != share.Size && len(plain) != share.VerifiableSize && len(plain) !=
-		legacyShareSize {
-		return cmdutil.Refused(fmt.Errorf("the opened share has %d bytes: want %d, %d of a verifiable one, or %d of a ledger older than CCF 4.0.9", len(plain), share.Size, share.VerifiableSize, legacyShareSize))
-	}
-	return nil
-}
-
-func describeShare(plain []byte) string {
-	switch {
-	case len(plain) == legacyShareSize:
-		return "share of an old release"
-	case share.IsFullKey(plain):
-		return "full key of an owner"
-	}
-	return "share"
+	return plain, approve.ValidateShareSize(plain)
 }
 
 func (a app) sendShare(ctx context.Context, f *shareFlags, service *client.Client, m *client.Member,
@@ -316,12 +243,12 @@ func (a app) sendShare(ctx context.Context, f *shareFlags, service *client.Clien
 	if f.VerifyEvidence == nil {
 		fmt.Fprintln(a.Err,
 			"warning: this node can read your share, and its code was not checked; --pin FILE does that, with the file that `concordat attest verify URL --pin FILE` wrote before the disaster")
-	} else if err := verifySecretHolders(ctx, service, f.VerifyEvidence); err != nil {
+	} else if err := approve.VerifySecretHolders(ctx, service, f.VerifyEvidence); err != nil {
 		return err
 	}
-	s, err := service.SubmitOpenedShare(ctx, m, dealt, plain)
+	s, err := approve.Submit(ctx, service, m, dealt, plain)
 	if err != nil {
-		return explainSubmitError(err)
+		return err
 	}
 	out.Submitted, out.Threshold, out.Missing, out.Message = s.Submitted, s.Threshold,
 		s.Missing(), s.Message
@@ -332,46 +259,6 @@ func (a app) sendShare(ctx context.Context, f *shareFlags, service *client.Clien
 		out.Committed = waitErr == nil
 	}
 	return errors.Join(a.Print(out, out.writeText), waitErr)
-}
-
-// verifySecretHolders checks every node that could read the share against the pin. The contacted
-// node passes the share on to the primary, and the submitted share is on the ledger under a secret
-// that all nodes have. This is the last check, because nodes may join as long as members vote.
-func verifySecretHolders(ctx context.Context, service *client.Client,
-	verifyEvidence func(*client.Evidence) error) error {
-	nodes, err := service.Holders(ctx)
-	if errors.Is(err, client.ErrNoLeader) {
-		return cmdutil.NotReady(err)
-	}
-	for i := 0; err == nil && i < len(nodes); i++ {
-		if err = verifyEvidence(nodes[i]); err != nil {
-			err = fmt.Errorf("%w: node %s: %w", client.ErrEvidence,
-				cmdutil.ShortID(nodes[i].NodeID), err)
-		}
-	}
-	if errors.Is(err, client.ErrEvidence) {
-		return cmdutil.Refused(fmt.Errorf("the share was not submitted, since other code than the pinned one could read it: %w: have the operator recover again, with nodes that all run the pinned code", err))
-	}
-	return err
-}
-
-// explainSubmitError turns the refusals of a service into advice for a member.
-func explainSubmitError(err error) error {
-	if errors.Is(err, client.ErrNotPostQuantum) {
-		return cmdutil.Refused(err)
-	}
-	var s *client.ServiceError
-	if !errors.As(err, &s) {
-		return err
-	}
-	switch {
-	case s.Status == http.StatusInternalServerError &&
-		strings.Contains(s.Message, "Failed to initiate private recovery"):
-		return cmdutil.Refused(fmt.Errorf("%w The shares submitted so far do not open the ledger, and the service dropped them all: every member must check the share with --dry-run and submit it again", err))
-	case s.Code == "NodeAlreadyRecovering":
-		return cmdutil.NotReady(fmt.Errorf("%w It has enough shares, and opens when it has read its private ledger: this one is not needed", err))
-	}
-	return err
 }
 
 func (a app) waitCommitted(ctx context.Context, f *shareFlags, service *client.Client,

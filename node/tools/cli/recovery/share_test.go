@@ -116,7 +116,7 @@ type recoveryFixture struct {
 func newRecoveryFixture(t *testing.T, members, threshold int) *recoveryFixture {
 	t.Helper()
 	w := &recoveryFixture{fakeService: &fakeService{
-		t: t, status: statusWaiting, sealed: map[string][]byte{}, threshold: threshold,
+		t: t, status: "WaitingForRecoveryShares", sealed: map[string][]byte{}, threshold: threshold,
 	}, dir: t.TempDir()}
 	s := httptest.NewTLSServer(w)
 	t.Cleanup(s.Close)
@@ -321,7 +321,7 @@ func TestCertificateOfTheKey(t *testing.T) {
 // TestDryRun: it needs no signing key, works while the service is open, and sends nothing.
 func TestDryRun(t *testing.T) {
 	w := newRecoveryFixture(t, 2, 2)
-	w.status = statusOpen
+	w.status = "Open"
 	args := []string{
 		"submit-share", "--dry-run", "--url", w.url, "--service-cert", w.cert,
 		"--member-cert", w.memberFile(0, "cert"), "--recovery-key",
@@ -338,7 +338,7 @@ func TestDryRun(t *testing.T) {
 func TestServiceAcceptsNoShares(t *testing.T) {
 	w := newRecoveryFixture(t, 1, 1)
 	for status, want := range map[string]string{
-		statusOpen: "nothing to recover", statusOpening: "was never open",
+		"Open": "nothing to recover", "Opening": "was never open",
 		"Recovering": "members must accept transition_service_to_open",
 	} {
 		w.status = status

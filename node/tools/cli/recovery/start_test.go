@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"concordat/node/attest/platform"
-	"concordat/node/client"
 	"concordat/node/tools/cli/founding"
 	folders "concordat/node/tools/govern/founding"
 	"concordat/tests/fixture"
@@ -65,20 +64,4 @@ func TestAReplacedLedgerIsKept(t *testing.T) {
 	kept := fixture.Must(filepath.Glob("node/before-recovery-*/ledger/ledger_1"))(t)
 	fixture.Equal(t, len(kept), 1)
 	fixture.Equal(t, string(fixture.File(t, kept[0])), "short")
-}
-
-func TestANodeOfNoOrganisationIsARisk(t *testing.T) {
-	operator := strings.Repeat("a", 64)
-	members := []client.MemberInfo{
-		{ID: "m", Data: []byte(`{"name":"bob","operator_id":"` + operator + `"}`)},
-	}
-	nodes := []client.NodeInfo{
-		{ID: "bobs", Status: "Trusted", Operator: operator}, {ID: "former", Status: "Retired"},
-		{ID: "stranger", Status: "Trusted", Operator: strings.Repeat("b", 64)},
-	}
-	risks := describeStrangers(members, nodes)
-	fixture.Equal(t, len(risks), 1)
-	fixture.Contains(t, risks[0], "node stranger")
-	unrecorded := append(members, client.MemberInfo{ID: "older"})
-	fixture.Equal(t, len(describeStrangers(unrecorded, nodes)), 0)
 }

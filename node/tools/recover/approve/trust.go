@@ -1,6 +1,6 @@
 // trust.go has what a member knows from before a recovery. Nothing in it comes from the network.
 
-package recovery
+package approve
 
 import (
 	"cmp"
@@ -16,21 +16,21 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/keys"
 	"concordat/ledger/witness"
+	"concordat/node/attest"
 	"concordat/node/client"
 	"concordat/node/cluster/membership"
-	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/govern/founding"
 )
 
 // memberTrust is the certificates, the pin and the followers of a member.
 type memberTrust struct {
-	certFile  string
-	certs     []*x509.Certificate // of services and authorities
-	policy    *cmdutil.EvidenceFlags
-	verifyPin func(*client.Evidence) error // nil without a pin
-	newCode   newCode
-	followers []*followerMemory
+	certFile   string
+	certs      []*x509.Certificate // of services and authorities
+	verifyNode func(id string, row *tables.NodeInfo, at time.Time) (*attest.Claims, error)
+	verifyPin  func(*client.Evidence) error // nil without a pin
+	newCode    []string
+	followers  []*followerMemory
 }
 
 // followerMemory is what one follower has verified.
@@ -41,28 +41,23 @@ type followerMemory struct {
 	tables *history.Reader
 }
 
-func (a app) loadTrust(ctx context.Context, f *approveFlags, member string) (*memberTrust, error) {
-	t := &memberTrust{certFile: f.Cert, policy: &f.policy, newCode: f.newCode}
-	trusted, err := f.Connect()
+func loadTrust(ctx context.Context, o *Options) (*memberTrust, error) {
+	certs, err := keys.ParseCertsPEM(o.Trusted.ServiceCert())
 	if err != nil {
 		return nil, err
 	}
-	if t.certs, err = keys.ParseCertsPEM(trusted.ServiceCert()); err != nil {
-		return nil, err
+	t := &memberTrust{
+		certFile: o.CertFile, certs: certs, verifyNode: o.VerifyNode, verifyPin: o.VerifyPin,
+		newCode: o.NewCode,
 	}
-	if f.pin != "" {
-		if t.verifyPin, err = f.policy.LoadPinVerifier(f.pin); err != nil {
-			return nil, err
-		}
-	}
-	g, err := f.memory.NewGuard(a.App, trusted, member)
+	g, err := o.NewGuard(o.Trusted)
 	if err != nil {
 		return nil, err
 	}
-	g.HasBackup, g.Notify = f.backup.name != "", func(string) {} // the review tells it
+	g.HasBackup, g.Notify = o.HasBackup, func(string) {} // the review tells it
 	memories, err := g.FetchMemories(ctx)
 	if errors.Is(err, follow.ErrSilent) {
-		return nil, cmdutil.NotReady(err)
+		return nil, mark(ErrNotReady, err)
 	} else if err != nil {
 		return nil, fmt.Errorf("%w: --memory none decides without it", err)
 	}
@@ -110,12 +105,12 @@ func (t *memberTrust) checkPrevious(n *contact) error {
 	previous, err := keys.ParseCertPEM([]byte(n.previous.Cert))
 	switch {
 	case err != nil:
-		return cmdutil.Refused(fmt.Errorf("the service names no previous one: %w", err))
+		return errorf(ErrUnknownPrevious, "the service names no previous one: %w", err)
 	case t.covers(n.service, "") || t.trusts(previous, n.previous.Endorsement):
 		return nil
 	}
-	return cmdutil.Refused(fmt.Errorf("this recovery continues service %.8s, and neither %s nor a follower of yours knows that one. Nothing was sent: check the address, or bring the certificate of the service that was lost as --service-cert",
-		keys.CertKeyID(previous), t.certFile))
+	return errorf(ErrUnknownPrevious, "this recovery continues service %.8s, and neither %s nor a follower of yours knows that one. Nothing was sent: check the address, or bring the certificate of the service that was lost as --service-cert",
+		keys.CertKeyID(previous), t.certFile)
 }
 
 // knownCode returns the check for the nodes of a successor, and its source in words. The check is
@@ -130,11 +125,11 @@ func (t *memberTrust) knownCode(ctx context.Context,
 	case t.covers(successor, "") && len(t.newCode) == 0:
 		return nil, "", nil
 	case len(t.listCopies()) == 0:
-		return nil, "", cmdutil.Refused(fmt.Errorf("nothing shows that this recovered service is yours: %s does not certify it, and you name no code that it must run. %s", t.certFile, advice))
+		return nil, "", errorf(ErrNoKnownCode, "nothing shows that this recovered service is yours: %s does not certify it, and you name no code that it must run. %s", t.certFile, advice)
 	}
 	for _, f := range t.listCopies() {
 		if err := f.readTables(ctx); err != nil {
-			return nil, "", cmdutil.Refused(fmt.Errorf("%s does not tell which code members had listed: %w. %s", f.File(), err, advice))
+			return nil, "", errorf(ErrNoKnownCode, "%s does not tell which code members had listed: %w. %s", f.File(), err, advice)
 		}
 	}
 	source := "code that members had listed in your follower's copy"
@@ -181,7 +176,7 @@ func (t *memberTrust) verifyListed(e *client.Evidence) error {
 		Format: tables.QuoteFormat(e.Format), Quote: e.Quote, Endorsements: e.Endorsements,
 		UVMEndorsements: e.UVMEndorsements,
 	}}
-	claims, err := t.policy.VerifyNode(e.NodeID, row, time.Time{})
+	claims, err := t.verifyNode(e.NodeID, row, time.Time{})
 	for _, f := range t.listCopies() {
 		if err != nil {
 			break

@@ -1,19 +1,17 @@
 // kept.go describes a successor to the member who decides about it.
 
-package recovery
+package approve
 
 import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/base/escape"
 	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/tools/govern/roster"
@@ -21,8 +19,8 @@ import (
 	"concordat/node/tools/recover/recoveryplan"
 )
 
-// keptView is a successor. Services are named by the ids of their keys.
-type keptView struct {
+// Kept describes a successor. Services are named by the ids of their keys.
+type Kept struct {
 	Service  string `json:"service"`
 	Previous string `json:"previous_service"`
 	// Last is the last transaction of Previous. SignedAt is zero if the node serves no entries.
@@ -44,7 +42,7 @@ type keptView struct {
 
 // describeKept tells at once whom the successor brings back: the member's memory may yet refuse it,
 // and the member then decides whether to accept the loss.
-func (r *approval) describeKept(ctx context.Context, n *contact) (*keptView, error) {
+func (r *Approval) describeKept(ctx context.Context, n *contact) (*Kept, error) {
 	previous, err := keys.ParseCertPEM([]byte(n.previous.Cert))
 	if err != nil {
 		return nil, err
@@ -55,17 +53,14 @@ func (r *approval) describeKept(ctx context.Context, n *contact) (*keptView, err
 	}
 	const viewsPerRecovery = 2
 	last := ledger.TxID{View: created.View - viewsPerRecovery, Seqno: created.Seqno - 1}
-	k := &keptView{
+	k := &Kept{
 		Service: keys.CertKeyID(n.service), Previous: keys.CertKeyID(previous), Last: last.String(),
 		SignedAt: fetchSignatureTime(ctx, n.Client, last), Code: n.codeSource,
 	}
 	if k.Nodes, k.VacantSeats, err = fetchSeats(ctx, n.Client); err != nil {
 		return nil, err
 	}
-	h, closeHand := openHand(ctx, r.flags.backup.activeProfile(), r.flags.memory.Path,
-		r.flags.backup.name)
-	defer closeHand()
-	k.Undone = h.Undone(ctx, recoveryplan.NodeLedger(n.Client), last)
+	k.Undone = r.o.Person.FindUndone(ctx, n.Client, last)
 	for _, line := range k.Undone.Lines() {
 		r.tell(line)
 	}
@@ -139,37 +134,4 @@ func (n *contact) checkSeats(ctx context.Context) error {
 		return waitingf("it needs more of its nodes: %s", strings.Join(vacant, ", "))
 	}
 	return err
-}
-
-func (k *keptView) writeText(w io.Writer) {
-	line := func(label, format string, args ...any) {
-		fmt.Fprintf(w, "  %-8s %s\n", label, escape.Line(fmt.Sprintf(format, args...)))
-	}
-	fmt.Fprintf(w, "service %.8s recovers service %.8s\n", k.Service, k.Previous)
-	if k.SignedAt.IsZero() {
-		line("keeps", "all transactions up to %s; the node does not tell its time", k.Last)
-	} else {
-		line("keeps", "all transactions up to %s, signed at %s", k.Last, k.SignedAt.Format(time.RFC3339))
-	}
-	if k.LostFrom > 0 {
-		line("LOSES", "any transactions that were committed from %d on", k.LostFrom)
-	}
-	for _, risk := range k.Risks {
-		line("RISK", "%s", risk)
-	}
-	line("nodes", "%s", strings.Join(k.Nodes, ", "))
-	if len(k.VacantSeats) > 0 {
-		line("vacant", "%s", strings.Join(k.VacantSeats, ", "))
-	}
-	if k.Code == "" {
-		line("code", "NOT checked, since you brought this service's certificate: its nodes can read your share; --pin checks them")
-	} else {
-		line("code", "every node proves to run %s", k.Code)
-	}
-	for _, text := range k.Memory {
-		line("memory", "%s", text)
-	}
-	if len(k.Memory) == 0 && k.LostFrom == 0 {
-		line("memory", "NO follower was asked: compare the last transaction with other members")
-	}
 }

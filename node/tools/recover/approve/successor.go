@@ -6,7 +6,7 @@
 //	each holder        runs known code, as did the node that began the recovery (client.Holders)
 //	that code          names the service whose key signed the ledger, which the member trusts
 
-package recovery
+package approve
 
 import (
 	"context"
@@ -20,16 +20,12 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/nodeapi"
-	"concordat/node/tools/cli/cmdutil"
 )
 
 // stagePublic is the state of a node of a successor that lacks the old secrets.
 const stagePublic = "PartOfPublicNetwork"
 
-var (
-	errNothingToApprove = errors.New("there is nothing to approve")
-	errReadsPrivate     = waitError("it needs no more shares, and reads its private ledger")
-)
+var errReadsPrivate = waitError("it needs no more shares, and reads its private ledger")
 
 // contact is a node of an authenticated service, for one step.
 type contact struct {
@@ -52,8 +48,8 @@ type previousView struct {
 }
 
 // findNode returns the first node that passes all checks, or the error that tells most.
-func (r *approval) findNode(ctx context.Context) (_ *contact, err error) {
-	for _, address := range r.flags.urls() {
+func (r *Approval) findNode(ctx context.Context) (_ *contact, err error) {
+	for _, address := range r.o.URLs {
 		found, failed := r.contactNode(ctx, address)
 		if failed == nil {
 			return found, nil
@@ -76,14 +72,14 @@ func rankError(err error) int {
 	return 0
 }
 
-func (r *approval) contactNode(ctx context.Context, address string) (*contact, error) {
+func (r *Approval) contactNode(ctx context.Context, address string) (*contact, error) {
 	text, err := client.ServiceOf(ctx, address)
 	if err != nil {
-		return nil, cmdutil.NotReady(fmt.Errorf("%s shows no service yet: %w", address, err))
+		return nil, errorf(ErrNotReady, "%s shows no service yet: %w", address, err)
 	}
 	n := &contact{}
 	if n.service, err = keys.ParseCertPEM(text); err != nil || keys.IsAuthority(n.service) {
-		return nil, cmdutil.Refused(fmt.Errorf("%s shows no certificate of a service: check the address", address))
+		return nil, errorf(ErrNoService, "%s shows no certificate of a service: check the address", address)
 	}
 	if err := n.connect(ctx, address); err != nil {
 		return nil, err
@@ -114,20 +110,20 @@ func (n *contact) connect(ctx context.Context, address string) (err error) {
 	return nil
 }
 
-func (r *approval) authenticate(ctx context.Context, n *contact, address string) (err error) {
+func (r *Approval) authenticate(ctx context.Context, n *contact, address string) (err error) {
 	key, kept := keys.CertKeyID(n.service), r.report.Kept
 	switch {
 	case n.Primary == "":
-		return cmdutil.NotReady(fmt.Errorf("%s knows no primary", address))
+		return errorf(ErrNotReady, "%s knows no primary", address)
 	case kept != nil && kept.Service != key:
-		return fmt.Errorf("%s has gone on to another service than the one that you approved: run the command again to look at that one", address)
+		return errorf(ErrOtherSuccessor, "%s has gone on to another service than the one that you approved: run the command again to look at that one", address)
 	case n.Status == statusOpening:
-		return cmdutil.NotReady(fmt.Errorf("%w: the service is new, and was never open", errNothingToApprove))
+		return fmt.Errorf("%w: the service is new, and was never open", ErrNothingToApprove)
 	case n.Status == statusOpen:
 		if kept != nil || r.trust.knowsOpen(n.service, n.Endorsements()) {
 			return nil
 		}
-		return cmdutil.NotReady(fmt.Errorf("%w: %s shows an open service, which %s does not certify. A recovered service has a new certificate: get it from your follower's folder, or from a member who approved", errNothingToApprove, address, r.flags.Cert))
+		return fmt.Errorf("%w: %s shows an open service, which %s does not certify. A recovered service has a new certificate: get it from your follower's folder, or from a member who approved", ErrNothingToApprove, address, r.o.CertFile)
 	}
 	if n.verifyCode, n.codeSource, err = r.trust.knownCode(ctx, n.service); err != nil {
 		return err
@@ -191,8 +187,8 @@ func (n *contact) checkHolders(ctx context.Context) error {
 	for _, e := range holders {
 		e.Key = nodeKeys[e.NodeID]
 		if err := n.verifyCode(e); err != nil {
-			return explainEvidenceError(fmt.Errorf("%w: node %s: %w", client.ErrEvidence,
-				cmdutil.ShortID(e.NodeID), err))
+			return explainEvidenceError(fmt.Errorf("%w: node %.8s…: %w", client.ErrEvidence,
+				e.NodeID, err))
 		}
 	}
 	return nil
@@ -203,7 +199,7 @@ func explainEvidenceError(err error) error {
 	if !errors.Is(err, client.ErrEvidence) || isBroken(err) {
 		return err
 	}
-	return cmdutil.Refused(fmt.Errorf("other code than you know could read the secrets of this recovery, so it gets no help: %w. Have the operator recover with known code; or, if members have agreed on newer code, add --new-code with the digest of your own build of it; or bring the new service's certificate as --service-cert, without --pin, if you trust that operator", err))
+	return errorf(ErrUnknownCode, "other code than you know could read the secrets of this recovery, so it gets no help: %w. Have the operator recover with known code; or, if members have agreed on newer code, add --new-code with the digest of your own build of it; or bring the new service's certificate as --service-cert, without --pin, if you trust that operator", err)
 }
 
 func isBroken(err error) bool {

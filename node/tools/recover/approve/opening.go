@@ -2,7 +2,7 @@
 // lists the proposals after making one, and votes for all that say the same. So the first of them
 // gets every vote.
 
-package recovery
+package approve
 
 import (
 	"cmp"
@@ -16,7 +16,6 @@ import (
 
 	"concordat/governance/action"
 	"concordat/node/client"
-	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/shared/commitwait"
 )
 
@@ -37,7 +36,7 @@ func isProposal(text []byte, want any) bool {
 }
 
 // vote makes the proposal, casts one ballot, or says for whom the service waits.
-func (r *approval) vote(ctx context.Context, n *contact) error {
+func (r *Approval) vote(ctx context.Context, n *contact) error {
 	want := openingProposal(n.previous.Cert, n.info.Certificate)
 	list, err := r.fetchOpenings(ctx, n, want)
 	if err != nil {
@@ -47,7 +46,7 @@ func (r *approval) vote(ctx context.Context, n *contact) error {
 		return r.propose(ctx, n, want)
 	}
 	for _, d := range list {
-		if findVote(d, r.member.ID) == "" {
+		if findVote(d, r.o.Member.ID) == "" {
 			return r.castBallot(ctx, n, d)
 		}
 	}
@@ -57,7 +56,7 @@ func (r *approval) vote(ctx context.Context, n *contact) error {
 	var missing []string
 	for _, m := range best.Members {
 		if m.Status == "Active" && findVote(best, m.ID) == "" {
-			missing = append(missing, fmt.Sprintf("%s (%s)", best.Name(m.ID), cmdutil.ShortID(m.ID)))
+			missing = append(missing, fmt.Sprintf("%s (%.8s…)", best.Name(m.ID), m.ID))
 		}
 	}
 	if len(missing) == 0 {
@@ -78,7 +77,7 @@ func findVote(d *client.Dossier, member string) string {
 
 // fetchOpenings returns the open proposals that are the wanted one, and that can have the member's
 // yes. Their texts are verified against their ids.
-func (r *approval) fetchOpenings(ctx context.Context, n *contact,
+func (r *Approval) fetchOpenings(ctx context.Context, n *contact,
 	want any) (list []*client.Dossier, err error) {
 	proposals, err := n.Proposals(ctx)
 	if err != nil {
@@ -101,15 +100,15 @@ func (r *approval) fetchOpenings(ctx context.Context, n *contact,
 		d, err := n.Dossier(ctx, p.ID)
 		switch {
 		case errors.Is(err, client.ErrNotSigned):
-			return nil, cmdutil.Refused(err)
+			return nil, mark(ErrForgedProposal, err)
 		case err != nil:
 			return nil, err
 		case !isProposal(d.Text, want):
-			return nil, cmdutil.Refused(fmt.Errorf("the node shows two texts of proposal %s", p.ID))
+			return nil, errorf(ErrForgedProposal, "the node shows two texts of proposal %s", p.ID)
 		case d.State == "Accepted":
 			return nil, waitingf("members have accepted it")
 		}
-		if vote := findVote(d, r.member.ID); d.State == stateOpen &&
+		if vote := findVote(d, r.o.Member.ID); d.State == stateOpen &&
 			(vote == "" || vote == client.VoteYes) {
 			list = append(list, d)
 		}
@@ -117,7 +116,7 @@ func (r *approval) fetchOpenings(ctx context.Context, n *contact,
 	return list, nil
 }
 
-func (r *approval) propose(ctx context.Context, n *contact, proposal any) error {
+func (r *Approval) propose(ctx context.Context, n *contact, proposal any) error {
 	text, err := json.Marshal(proposal)
 	if err != nil {
 		return err
@@ -125,40 +124,40 @@ func (r *approval) propose(ctx context.Context, n *contact, proposal any) error 
 	if err := r.checkBeforeSending(ctx, n); err != nil {
 		return err
 	}
-	p, err := n.Propose(ctx, r.member, text)
+	p, err := n.Propose(ctx, r.o.Member, text)
 	if err != nil {
 		return err
 	}
 	r.proposal = p.ID
-	return cmp.Or(n.WaitCommitted(ctx, p.TxID), commitwait.CheckNotRejected(p, r.member.ID))
+	return cmp.Or(n.WaitCommitted(ctx, p.TxID), commitwait.CheckNotRejected(p, r.o.Member.ID))
 }
 
 // castBallot votes, unless the proposal would fail now, as it does without a quorum of seats.
-func (r *approval) castBallot(ctx context.Context, n *contact, d *client.Dossier) error {
+func (r *Approval) castBallot(ctx context.Context, n *contact, d *client.Dossier) error {
 	if p := d.Preview; p != nil && !p.Applies && p.Failure != "" {
 		return waitingf("the opening would fail now: %s", p.Failure)
 	}
 	if err := r.checkBeforeSending(ctx, n); err != nil {
 		return err
 	}
-	p, err := n.Vote(ctx, r.member, d.ID, r.ballot)
+	p, err := n.Vote(ctx, r.o.Member, d.ID, r.ballot)
 	if err != nil {
 		return err
 	}
 	r.report.Voted = true
 	r.tell("you voted for proposal " + d.ID)
-	return cmp.Or(n.WaitCommitted(ctx, p.TxID), commitwait.CheckNotRejected(p, r.member.ID))
+	return cmp.Or(n.WaitCommitted(ctx, p.TxID), commitwait.CheckNotRejected(p, r.o.Member.ID))
 }
 
 // withdrawSpareProposal withdraws the member's proposal if another one has decided. It would change
 // nothing, so a failure is only told.
-func (r *approval) withdrawSpareProposal(ctx context.Context, n *contact) {
+func (r *Approval) withdrawSpareProposal(ctx context.Context, n *contact) {
 	id := r.proposal
 	if r.proposal = ""; id == "" {
 		return
 	}
 	if p, err := n.Proposal(ctx, id); err == nil && p.State == stateOpen {
-		if _, err := n.Withdraw(ctx, r.member, id); err != nil {
+		if _, err := n.Withdraw(ctx, r.o.Member, id); err != nil {
 			r.tell(fmt.Sprintf("your proposal %s is not needed any more, and stays open: %v", id, err))
 		}
 	}
