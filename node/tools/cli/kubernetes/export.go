@@ -25,10 +25,10 @@ import (
 	"concordat/node/host/config"
 	"concordat/node/host/docref"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/cli/up"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/operate/pods"
+	"concordat/node/tools/operate/supervise"
 )
 
 type app struct{ *cmdutil.App }
@@ -175,7 +175,7 @@ func (f *exportFlags) checkFolder(folder *founding.Folder) (*config.Node, error)
 	if !slices.Contains(inPods, platform.Kind(c.Attestation.Platform)) {
 		return nil, cmdutil.Usagef("a pod runs a node whose attestation.platform is Virtual, SGX or SNP: for this one see `concordat image disk`")
 	}
-	if up.IsRunning(".", c) || follow.IsRunning(folder.Profile.Memory) {
+	if supervise.IsRunning(".", c) || follow.IsRunning(folder.Profile.Memory) {
 		return nil, cmdutil.Refused(errors.New("the node or the follower of this folder runs, and a member must have only one of each: stop them first"))
 	}
 	return c, nil

@@ -19,9 +19,9 @@ import (
 	"concordat/node/cluster/boot"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/founding"
-	"concordat/node/tools/cli/up"
 	folders "concordat/node/tools/govern/founding"
 	"concordat/node/tools/operate/nodeline"
+	"concordat/node/tools/operate/supervise"
 	"concordat/node/tools/recover/backup"
 	"concordat/node/tools/recover/recoveryplan"
 )
@@ -54,11 +54,11 @@ func (a app) startCmd() *cobra.Command {
 			"  concordat recover start /mnt/backup --at-least 2.4711 --address new.example.com:8000",
 		Args: cmdutil.AtLeastOne("the location of the backup"),
 		RunE: func(c *cobra.Command, args []string) error {
-			args, nodeLine := up.SplitArgs(c, args)
+			args, nodeLine := cmdutil.SplitArgs(c, args)
 			if len(args) != 1 {
 				return cmdutil.Usagef("want the location of the backup, and the node's command after --")
 			}
-			if err := up.ValidateFlags(c); err != nil {
+			if err := cmdutil.ValidateSiteFlags(c); err != nil {
 				return err
 			}
 			if folders.IsExported(".") {
@@ -73,7 +73,7 @@ func (a app) startCmd() *cobra.Command {
 	}
 	f.addFlags(c, a.Env)
 	f.rebuild.Key.AddFlags(c)
-	up.AddFlags(c)
+	cmdutil.AddSiteFlags(c)
 	c.Flags().StringVar(&f.rebuild.ServiceCert, "service-cert", "",
 		"certificate of the lost service or its authority (default: the folder's, or the one that your member acknowledged)")
 	c.Flags().StringSliceVar(&f.rebuild.Allow, "allow", nil,
@@ -119,9 +119,9 @@ func (s *start) run(ctx context.Context) error {
 	if s.isMachine() {
 		return s.prepareMachine(ctx)
 	}
-	var site *up.Site
+	var site *supervise.Site
 	if !folders.HasUnits(".") { // else nothing runs in this folder
-		if site, err = up.Open(s.App, s.cmd, ".", s.nodeLine); err != nil {
+		if site, err = s.OpenSite(s.cmd, ".", s.nodeLine); err != nil {
 			return err
 		}
 		defer site.Close()
@@ -137,7 +137,7 @@ func (s *start) run(ctx context.Context) error {
 			"for a server, run `concordat systemd export`, and the lines that it prints\n")
 	}
 	s.writeNext(s.Err)
-	return site.Run(ctx)
+	return cmdutil.WithSiteExitCode(site.Run(ctx))
 }
 
 // instruct gives the node of a folder the keyring, and then the instruction to recover.

@@ -19,11 +19,11 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/node/attest/platform"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/cli/up"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/follow/followerkeys"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/govern/move"
+	"concordat/node/tools/operate/supervise"
 	"concordat/node/tools/operate/units"
 )
 
@@ -142,7 +142,7 @@ func checkFolder(folder *founding.Folder, address string) error {
 		if !slices.Contains(withUnits, platform.Kind(c.Attestation.Platform)) {
 			return cmdutil.Usagef("a unit runs a node whose attestation.platform is Virtual, SGX or SNP: for this one see `concordat image disk`")
 		}
-		isRunning = isRunning || up.IsRunning(".", c)
+		isRunning = isRunning || supervise.IsRunning(".", c)
 	}
 	if isRunning {
 		return cmdutil.Refused(errors.New("the node or the follower of this folder runs, and a member must have only one of each: stop them first"))

@@ -1,9 +1,10 @@
 // commands.go has the command lines of the node and the follower.
 
-package up
+package supervise
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"slices"
@@ -12,7 +13,6 @@ import (
 	"time"
 
 	"concordat/node/attest/platform"
-	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/operate/nodeline"
 	"concordat/node/tools/operate/nodeproc"
@@ -21,21 +21,21 @@ import (
 // thisProgram stands for platform.ProgramPath in a command line.
 const thisProgram = ""
 
-// simulationVariable makes EGo run an enclave without SGX.
-const simulationVariable = "OE_SIMULATION"
+// SimulationVariable makes EGo run an enclave without SGX.
+const SimulationVariable = "OE_SIMULATION"
 
 var enclaveLine = nodeline.Line{"ego", "run", nodeline.Enclave, "--config", founding.NodeConfigFile}
 
 func inSimulation(line nodeline.Line) nodeline.Line {
-	return slices.Concat(nodeline.Line{"env", simulationVariable + "=1"}, line)
+	return slices.Concat(nodeline.Line{"env", SimulationVariable + "=1"}, line)
 }
 
 // chooseNodeLine returns the command that the folder remembers, or else its platform's.
 func (s *Site) chooseNodeLine(on platform.Kind) (nodeline.Line, error) {
 	folder := nodeline.Folder(s.dir)
-	line, err := folder.Load(string(s.app.ProfileStore()))
+	line, err := folder.Load(string(s.o.Profiles))
 	if err != nil {
-		return nil, cmdutil.UsageError(err)
+		return nil, FolderError{err}
 	}
 	if line == nil {
 		return defaultNodeLine(on, folder)
@@ -57,7 +57,7 @@ func defaultNodeLine(on platform.Kind, folder nodeline.Folder) (nodeline.Line, e
 	case on == platform.Virtual && folder.Has(nodeline.Enclave):
 		return inSimulation(enclaveLine), nil
 	case on == platform.Virtual && folder.Has(nodeline.DataDisk):
-		return nil, cmdutil.Usagef("this folder's node is on %s: name its image once, with `concordat up -- concordat image run IMAGE %[1]s`", nodeline.DataDisk)
+		return nil, FolderError{fmt.Errorf("this folder's node is on %s: name its image once, with `concordat up -- concordat image run IMAGE %[1]s`", nodeline.DataDisk)}
 	}
 	return nodeline.Line{thisProgram, "node", "--config", founding.NodeConfigFile}, nil
 }
@@ -70,10 +70,10 @@ func (s *Site) rememberLine() {
 	}
 	s.isLineNew = false
 	line := s.nodeLine
-	if s.app.Env(simulationVariable) == "1" {
+	if s.o.IsSimulated {
 		line = inSimulation(line)
 	}
-	if err := nodeline.Folder(s.dir).Store(string(s.app.ProfileStore()), line); err != nil {
+	if err := nodeline.Folder(s.dir).Store(string(s.o.Profiles), line); err != nil {
 		s.say("the node's command is not remembered, so name it again next time: %v", err)
 		return
 	}
@@ -98,7 +98,7 @@ func (s *Site) newCommand(ctx context.Context, line []string) (cmd *exec.Cmd, er
 		return slices.Contains(hiddenVariables, name)
 	})
 	// This program gets the stream itself: it knows which of its lines to drop, and counts them.
-	cmd.Stdout, cmd.Stderr = cmdutil.Stream(s.app.Err), cmdutil.Stream(s.app.Err)
+	cmd.Stdout, cmd.Stderr = s.o.Stream, s.o.Stream
 	nodeproc.SetKillWithParent(cmd)
 	return cmd, nil
 }
@@ -110,8 +110,8 @@ func (s *Site) runFollowerOnce(ctx context.Context) (exit, error) {
 	if err != nil {
 		return exit{}, err
 	}
-	if in, ok := s.app.In.(*os.File); ok {
-		cmd.Stdin = in
+	if s.o.Terminal != nil {
+		cmd.Stdin = s.o.Terminal
 	}
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = s.stopTimeout

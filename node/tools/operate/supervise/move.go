@@ -1,10 +1,10 @@
-package up
+package supervise
 
 import (
 	"context"
 
+	"concordat/node/client/credential"
 	"concordat/node/client/profile"
-	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/govern/move"
 	"concordat/node/tools/operate/knownurls"
 )
@@ -16,7 +16,7 @@ func (s *Site) prepareNode(ctx context.Context) func(context.Context) bool {
 	var cert []byte
 	if p, _ := profile.ReadFolder(s.dir); p != nil { // Open has reported a bad one
 		urls = knownurls.Of(p)
-		cert, _ = cmdutil.ReadServiceCert(p.ServiceCert) // the node has one too
+		cert, _ = credential.Reader{}.ReadCert(p.ServiceCert) // the node has one too
 	}
 	outcome, err := move.Folder(s.dir).Prepare(ctx, urls, cert)
 	if err != nil {

@@ -1,6 +1,6 @@
 // child.go keeps one process running.
 
-package up
+package supervise
 
 import (
 	"context"
@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"concordat/ledger/base/retry"
-	"concordat/node/host/run"
 )
 
 const (
@@ -124,12 +123,8 @@ func (c *child) describeEnd(e exit, wasAsked bool) error {
 		return fmt.Errorf("the %s did not stop, and was killed", c.name)
 	case wasAsked:
 		return nil
-	case code > 0 && e.lacksReason:
-		return &run.ExitError{Code: code, Err: fmt.Errorf(
-			"the %s failed with exit code %d: unless its launcher has said why, it was killed or has crashed, so check the system's log and the memory", c.name, code)}
 	case code > 0:
-		return &run.ExitError{Code: code, Err: fmt.Errorf(
-			"the %s failed with exit code %d: its last line says why", c.name, code)}
+		return &FailedError{c.name, code, e.lacksReason}
 	}
 	return fmt.Errorf("the %s %w (%v)", c.name, errEnded, e.state)
 }

@@ -1,4 +1,4 @@
-package up
+package supervise
 
 import (
 	"context"
@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"concordat/node/attest/platform"
-	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/operate/nodeline"
 	"concordat/node/tools/operate/nodeproc"
 	"concordat/tests/fixture"
@@ -85,7 +84,7 @@ func TestAWrappedNodeThatHangsIsKilled(t *testing.T) {
 
 func TestANodeEndsWithItsWrapper(t *testing.T) {
 	s := newWrappedSite(t, "ego", `sleep 600 & `+beReady+`exit 7`)
-	fixture.Equal(t, cmdutil.ExitCode(s.Run(t.Context())), 7)
+	fixture.Equal(t, exitCode(t, s.Run(t.Context())), 7)
 	fixture.Equal(t, nodeproc.GroupRuns(s.awaitGroup(t)), false)
 }
 
@@ -108,7 +107,7 @@ func TestTimeCountsFromWhenTheNodeHasLoaded(t *testing.T) {
 	s := newWrappedSite(t, "ego", `exit 7`)
 	s.settleDelay, s.isLineNew = time.Nanosecond, true
 	fixture.Write(t, s.pidFile, "1")
-	fixture.Equal(t, cmdutil.ExitCode(s.Run(t.Context())), 7)
+	fixture.Equal(t, exitCode(t, s.Run(t.Context())), 7)
 	fixture.Equal(t, s.has(nodeline.File), false, "a command that never loaded is remembered")
 
 	for _, sign := range []string{"pid", "answers"} {
@@ -130,8 +129,7 @@ func TestTimeCountsFromWhenTheNodeHasLoaded(t *testing.T) {
 
 func TestAFolderKnowsItsNodesCommand(t *testing.T) {
 	s := newSite(t, "node", "")
-	env := map[string]string{"XDG_CONFIG_HOME": t.TempDir(), simulationVariable: "1"}
-	s.app.Env = func(name string) string { return env[name] }
+	s.o.IsSimulated = true
 	line := func(on platform.Kind) string { return fixture.Must(s.chooseNodeLine(on))(t).String() }
 	refusal := func() error { return fixture.Err(s.chooseNodeLine(platform.Virtual)) }
 	fixture.Contains(t, line(platform.Virtual), " node --config")
@@ -178,8 +176,8 @@ func TestALauncherOutlivesTheReaderOfTheLog(t *testing.T) {
 	fixture.Check(t, errors.Join(err, reader.Close()))
 	defer log.Close()
 	s := newWrappedSite(t, "ego", `echo line && exit 7`)
-	s.app.Err = log
-	fixture.Equal(t, cmdutil.ExitCode(s.Run(t.Context())), 7)
+	s.o.Stream, s.o.Log = log, log
+	fixture.Equal(t, exitCode(t, s.Run(t.Context())), 7)
 }
 
 func TestUpPointsOnlyToALineThatIsThere(t *testing.T) {
@@ -188,6 +186,6 @@ func TestUpPointsOnlyToALineThatIsThere(t *testing.T) {
 	} {
 		s := newWrappedSite(t, "ego", `echo "`+line+`"; exit 2`)
 		fixture.Fails(t, s.Run(t.Context()), want)
-		fixture.Contains(t, s.app.Err.(*fixture.Log).String(), line)
+		fixture.Contains(t, s.o.Log.(*fixture.Log).String(), line)
 	}
 }

@@ -1,7 +1,7 @@
 // node.go runs the node once. The command may be a wrapper, such as `ego run`, whose child is the
 // node and takes long to load. So its whole process group is supervised.
 
-package up
+package supervise
 
 import (
 	"context"
@@ -15,7 +15,6 @@ import (
 	"concordat/node/attest/platform"
 	"concordat/node/client"
 	"concordat/node/host/outputs"
-	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/operate/nodeproc"
 )
 
@@ -47,7 +46,7 @@ type nodeRun struct {
 func (s *Site) runNodeOnce(ctx context.Context) (e exit, err error) {
 	n := &nodeRun{Site: s, exited: make(chan struct{})}
 	if s.nodeLine[0] != thisProgram {
-		if n.relay, err = startRelay(cmdutil.Unescaped(s.app.Err)); err != nil {
+		if n.relay, err = startRelay(s.o.Log); err != nil {
 			return e, err
 		}
 		defer func() { e.lacksReason = !n.relay.finish() }()
