@@ -6,17 +6,14 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/govern/founding"
+	"concordat/node/tools/operate/doctor"
 	"concordat/node/tools/operate/health"
 )
 
@@ -47,17 +44,10 @@ func (f *checklistFlags) validate(hasChecklist bool) error {
 
 // judge returns an error if the flags let one of the misses fail the command.
 func (f *checklistFlags) judge(checks []health.Check) error {
-	var rows []string
-	for _, c := range checks {
-		if c.Verdict == health.Missed && !slices.Contains(f.except, c.Row) {
-			rows = append(rows, c.Row)
-		}
+	if err := doctor.Judge(checks, f.except); err != nil && f.strict {
+		return cmdutil.NotReady(err)
 	}
-	if !f.strict || len(rows) == 0 {
-		return nil
-	}
-	return cmdutil.NotReady(fmt.Errorf("the checklist has misses in %s: run the command below each",
-		strings.Join(slices.Compact(rows), ", ")))
+	return nil
 }
 
 // findMember returns the profile of the working folder, if its member has a service and may be
@@ -84,16 +74,7 @@ func (p Doctor) runChecklist(ctx context.Context, own *profile.Profile) []health
 			facts = observed
 		}
 	}
-	_, errNode := os.Stat(founding.NodeConfigFile)
-	w := health.Workstation{
-		RunsApart: facts.Export != nil || r.memory != own.Memory || errNode != nil,
-	}
-	for _, key := range []string{own.MemberKey, own.RecoveryKey} {
-		if _, err := os.Stat(key); err == nil {
-			w.OnlineKeys = append(w.OnlineKeys, filepath.Base(key))
-		}
-	}
-	return health.RunChecklist(facts, w, time.Now())
+	return doctor.RunChecklist(facts, own, r.memory)
 }
 
 func writeChecklist(w io.Writer, checks []health.Check) {

@@ -1,4 +1,4 @@
-package operate
+package doctor
 
 import "golang.org/x/sys/unix"
 

@@ -1,6 +1,6 @@
 // links.go measures the round trip from this machine to the other nodes of its service.
 
-package operate
+package doctor
 
 import (
 	"cmp"

@@ -1,4 +1,4 @@
-package operate
+package doctor
 
 import (
 	"context"
@@ -333,6 +333,3 @@ func checkCollateral(ctx context.Context, m *Machine, c *config.Node, report rep
 	}
 	report(OK, "the server of attestation.pccs_url has Intel's collateral")
 }
-
-// errFaults is printed after the findings, which have all details.
-var errFaults = errors.New("no node should start here yet; see the findings")

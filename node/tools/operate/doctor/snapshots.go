@@ -1,6 +1,6 @@
 // snapshots.go finds configurations under which snapshots fill the disk.
 
-package operate
+package doctor
 
 import (
 	"context"
@@ -24,14 +24,4 @@ func checkSnapshots(_ context.Context, m *Machine, c *config.Node, report report
 	default:
 		report(OK, "the node keeps the newest %d", *c.Cleanup.Snapshots)
 	}
-}
-
-// readFolderConfig returns the configuration of the present folder's node, nil if it has none that
-// can be read. With --config, the command says why.
-func (p Doctor) readFolderConfig() *config.Node {
-	c, err := p.Config(founding.NodeConfigFile, nil)
-	if err != nil {
-		return nil
-	}
-	return c
 }
