@@ -164,6 +164,9 @@ func (a *App) Warn(warnings ...string) {
 	}
 }
 
+// Say prints one line on standard error.
+func (a *App) Say(text string) { fmt.Fprintln(a.Err, escape.Line(text)) }
+
 // JSON reports whether results are wanted as JSON.
 func (a *App) JSON() bool { return a.Output == "json" }
 

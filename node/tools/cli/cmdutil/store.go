@@ -156,7 +156,7 @@ func (p *StoreFlags) OpenPlace(ctx context.Context, a *App,
 	if errors.Is(err, backup.ErrNoLedgerFiles) {
 		return nil, Usagef("%s has no ledger files: name the place of `concordat backup run`, or a follower's folder", name)
 	}
-	return place, WithCopyExitCode(err)
+	return place, err
 }
 
 // WarnOfTail is for commands that read folders of ledger files. It warns of one that is in a backup

@@ -8,8 +8,7 @@ import (
 
 	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/cli/founding"
-	folders "concordat/node/tools/govern/founding"
+	"concordat/node/tools/govern/founding"
 )
 
 // foundedProfile returns the profile of a service that has opened. If the active one still has an
@@ -27,7 +26,7 @@ func (a app) foundedProfile(c *cobra.Command, f *followFlags) (*profile.Profile,
 	}
 	ctx, stop := cmdutil.CancelOnSignal(c.Context())
 	defer stop()
-	p, err := founding.Complete(ctx, a.App, cmdutil.CredentialReader(c), p)
+	p, err := a.CompleteFounding(ctx, cmdutil.CredentialReader(c), p)
 	if err == nil && !c.Flags().Changed("service-cert") {
 		f.cert = p.ServiceCert
 	}
@@ -39,7 +38,7 @@ func checkRunsHere(f *followFlags, p *profile.Profile) error {
 	if dir, _ := filepath.Abs(cmp.Or(f.dir, p.Memory)); dir != p.Memory {
 		return nil
 	}
-	if err := folders.CheckRunsHere(filepath.Dir(p.Memory)); err != nil {
+	if err := founding.CheckRunsHere(filepath.Dir(p.Memory)); err != nil {
 		return cmdutil.UsageError(err)
 	}
 	return nil

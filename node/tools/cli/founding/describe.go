@@ -45,7 +45,7 @@ func nodeCommands(code *founding.Code) string {
 		}
 	default:
 		lines = []string{processCommand}
-		if isOtherProgram(code) {
+		if code.IsOtherProgram() {
 			lines = []string{
 				"# the one of these whose program has the host data above:",
 				"OE_SIMULATION=1 " + enclaveCommand,
@@ -73,7 +73,7 @@ func bootCommands(code *founding.Code) string {
 		}
 	case code.Platform == platform.AzureSNP:
 		lines = []string{nodeCommands(code), up + "  # Azure runs the node, and this the follower"}
-	case isOtherProgram(code):
+	case code.IsOtherProgram():
 		lines = []string{
 			"# the first time, the one of these whose program has the host data above:",
 			up + "  # with concordat-enclave in this folder, in EGo's simulation",
@@ -88,15 +88,6 @@ func bootCommands(code *founding.Code) string {
 
 func imageFolder(code *founding.Code) string {
 	return "dist/machine/" + strings.ToLower(string(code.Platform))
-}
-
-// isOtherProgram reports whether virtual nodes run another program than this one.
-func isOtherProgram(code *founding.Code) bool {
-	if code.Platform != platform.Virtual || code.HostData == "" {
-		return false
-	}
-	digest, err := programDigest()
-	return err == nil && digest != code.HostData
 }
 
 // result is what init service and join print as JSON.

@@ -21,7 +21,7 @@ import (
 const joinTimeout = 15 * time.Second
 
 type joinFlags struct {
-	addressFlags
+	founding.AddressRequest
 	fingerprint string
 	yes, wait   bool
 	// These are for a URL. key names a member's key that is not in a folder of bare keys.
@@ -61,10 +61,10 @@ func JoinCommand(base *cmdutil.App) *cobra.Command {
 			} else if f.key != (cmdutil.SignerFlags{}) {
 				return cmdutil.Usagef("the folder's profile says how your member signs: leave out --member-cert, --member-key and --signer")
 			}
-			return withExitCode(join(ctx, &f, cmdutil.CredentialReader(c), args[0]))
+			return cmdutil.WithFoundingExitCode(join(ctx, &f, cmdutil.CredentialReader(c), args[0]))
 		},
 	}
-	f.addFlags(c)
+	cmdutil.AddAddressFlags(c, &f.AddressRequest)
 	f.key.AddFlags(c)
 	c.Flags().StringVar(&f.fingerprint, "fingerprint", "",
 		"the fingerprint of the invitation or service, as a member told it to you; do not ask if it matches")
@@ -113,16 +113,16 @@ func (f *joinFlags) nodeAddresses(folder *founding.Folder, inv *founding.Invitat
 	accepted bool) (*founding.Addresses, error) {
 	founds := inv.Founder == folder.Card.Name && !folder.IsComplete()
 	switch {
-	case founds && f.rpc != "" && f.rpc != inv.Address:
+	case founds && f.RPC != "" && f.RPC != inv.Address:
 		return nil, cmdutil.Usagef("you are the founder, and your node is at %s: leave --address out", inv.Address)
-	case founds && f.balancer != "":
+	case founds && f.Balancer != "":
 		return nil, cmdutil.Usagef("you are the founder: give --balancer to `concordat init service`")
-	case founds, accepted && f.addressFlags == addressFlags{}:
+	case founds, accepted && f.AddressRequest == founding.AddressRequest{}:
 		return nil, nil
-	case f.rpc == inv.Address && inv.Founder != folder.Card.Name:
-		return nil, cmdutil.Usagef("--address %s is the founder's node: name where others reach yours", f.rpc)
+	case f.RPC == inv.Address && inv.Founder != folder.Card.Name:
+		return nil, cmdutil.Usagef("--address %s is the founder's node: name where others reach yours", f.RPC)
 	}
-	return f.parse()
+	return f.Parse()
 }
 
 func (a app) runJoin(ctx context.Context, f *joinFlags, files credential.Reader,
@@ -148,7 +148,7 @@ func (a app) runJoin(ctx context.Context, f *joinFlags, files credential.Reader,
 		!accepted && !f.yes && f.fingerprint == ""); err != nil {
 		return err
 	}
-	actor, err := a.newActor(folder, inv, files)
+	actor, err := a.NewActor(folder, inv, files)
 	if err != nil {
 		return err
 	}

@@ -57,7 +57,7 @@ func presentWarnings(p *founding.Present, id founding.Identity) []string {
 	if p.Threshold == 1 && len(p.Organisations) > 1 {
 		list = append(list, thresholdWarning)
 	}
-	if isOtherProgram(&p.Code) {
+	if p.Code.IsOtherProgram() {
 		list = append(list, otherProgramWarning)
 	}
 	o := p.Organisations.ByMember(id.MemberID())
@@ -81,7 +81,7 @@ func presentWarnings(p *founding.Present, id founding.Identity) []string {
 func (a app) adviseCode(ctx context.Context, folder *founding.Folder, invited *founding.Code,
 	v attest.Verifier) *founding.Code {
 	if !folder.IsComplete() {
-		if isOtherProgram(invited) {
+		if invited.IsOtherProgram() {
 			a.Warn("this program is not the one of the invitation: run your node with the founder's, or the service refuses it")
 		}
 		return invited
@@ -94,7 +94,7 @@ func (a app) adviseRunningCode(invited *founding.Code, running []founding.Code) 
 		a.Warn("no node tells which code the service runs now, and members may have replaced that of the invitation")
 		return &founding.Code{Platform: invited.Platform}
 	}
-	own := slices.IndexFunc(running, func(c founding.Code) bool { return !isOtherProgram(&c) })
+	own := slices.IndexFunc(running, func(c founding.Code) bool { return !c.IsOtherProgram() })
 	code := &running[max(own, 0)]
 	if code.Measurement != invited.Measurement || code.HostData != invited.HostData {
 		fmt.Fprintln(a.Err, "members have changed the code since the invitation, to:")

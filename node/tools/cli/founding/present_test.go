@@ -11,7 +11,7 @@ import (
 )
 
 func TestAfterAnUpgradeJoinAdvisesTheRunningProgram(t *testing.T) {
-	own := founding.Code{Platform: platform.Virtual, HostData: fixture.Must(programDigest())(t)}
+	own := founding.Code{Platform: platform.Virtual, HostData: fixture.Must(founding.ProgramDigest())(t)}
 	other := founding.Code{Platform: platform.Virtual, HostData: strings.Repeat("5f", 32)}
 	for name, c := range map[string]struct {
 		invited  founding.Code
@@ -28,16 +28,5 @@ func TestAfterAnUpgradeJoinAdvisesTheRunningProgram(t *testing.T) {
 		a := app{&cmdutil.App{Stdio: cmdutil.Stdio{Err: &said}}}
 		fixture.Equal(t, a.adviseRunningCode(&c.invited, c.running).HostData, c.hostData, name)
 		fixture.Equal(t, strings.Contains(said.String(), "warning"), c.warns, name)
-	}
-}
-
-func TestParseURLs(t *testing.T) {
-	fixture.SlicesEqual(t, fixture.Must(ParseURLs("https://a:1/, https://[::1]:2"))(t),
-		[]string{"https://a:1", "https://[::1]:2"})
-	for _, bad := range []string{
-		"", "https://", "http://a:1", "https://a:1,", "https://a:1/app", "https://u:p@a:1",
-	} {
-		_, err := ParseURLs(bad)
-		fixture.Equal(t, cmdutil.ExitCode(err), cmdutil.ExitUsage, bad)
 	}
 }

@@ -19,7 +19,7 @@ import (
 )
 
 type serviceFlags struct {
-	addressFlags
+	founding.AddressRequest
 	threshold      int
 	platform       string
 	constitution   []string
@@ -49,7 +49,7 @@ func (a app) serviceCmd(offered native.Builtins) *cobra.Command {
 			return a.runService(c, &f, args)
 		},
 	}
-	f.addFlags(c)
+	cmdutil.AddAddressFlags(c, &f.AddressRequest)
 	flags := c.Flags()
 	flags.IntVar(&f.threshold, "threshold", 0,
 		"how many members' shares open the private ledger (default: more than half)")
@@ -97,7 +97,7 @@ func (f *serviceFlags) parseCode() (code founding.Code, err error) {
 	case isVirtual:
 		code.Platform, code.Measurement = platform.Virtual, virtual.Measurement
 		if code.HostData == "" {
-			code.HostData, err = programDigest()
+			code.HostData, err = founding.ProgramDigest()
 		}
 	case code.Platform == platform.SNP:
 		code.HostData = cmp.Or(code.HostData, strings.Repeat("0", 64))
@@ -141,9 +141,9 @@ func readCards(files []string) (cards []founding.Card, err error) {
 }
 
 func (a app) runService(c *cobra.Command, f *serviceFlags, cardFiles []string) error {
-	at, err := f.parse()
+	at, err := f.Parse()
 	if err != nil {
-		return err
+		return cmdutil.UsageError(err)
 	}
 	charter := founding.Charter{
 		Threshold: f.threshold, Rules: founding.DefaultRules(), Builtin: f.builtin,
@@ -168,7 +168,7 @@ func (a app) runService(c *cobra.Command, f *serviceFlags, cardFiles []string) e
 	charter.Rules.Closed = f.closed
 	charter.Rules.FollowerKeys = constitutions.Load(text).Has("set_follower_keys")
 	folder.KeyReader = cmdutil.CredentialReader(c)
-	member, err := loadMember(folder.Profile, folder.KeyReader)
+	member, err := cmdutil.LoadProfileMember(folder.Profile, folder.KeyReader)
 	if err != nil {
 		return err
 	}

@@ -14,10 +14,11 @@ import (
 	"concordat/node/client/profile"
 	"concordat/node/host/config"
 	"concordat/node/tools/cli/cmdutil"
-	joining "concordat/node/tools/cli/founding"
-	"concordat/node/tools/cli/recovery"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/operate/pods"
+	"concordat/node/tools/recover/backup"
+	"concordat/node/tools/recover/recoveryplan"
+	"concordat/node/tools/recover/restore"
 )
 
 // volume is the working folder.
@@ -91,7 +92,7 @@ func (a app) prepareClientCmd() *cobra.Command {
 		}
 		ctx, cancel := context.WithTimeout(ctx, openingTimeout)
 		defer cancel()
-		_, err = joining.Complete(ctx, a.App, cmdutil.CredentialReader(c), p)
+		_, err = a.CompleteFounding(ctx, cmdutil.CredentialReader(c), p)
 		if errors.Is(err, context.DeadlineExceeded) {
 			return cmdutil.NotReady(errors.New("the service has not opened, or no node answers: the lines above say for whom it waits"))
 		}
@@ -102,9 +103,10 @@ func (a app) prepareClientCmd() *cobra.Command {
 // nodePod is one run of `prepare node`.
 type nodePod struct {
 	app
-	cmd               *cobra.Command
-	overrides, backup string
-	restorer          recovery.Restorer
+	cmd                *cobra.Command
+	overrides, backup  string
+	store              cmdutil.StoreFlags
+	acceptsKeyringLoss bool
 }
 
 func (a app) prepareNodeCmd() *cobra.Command {
@@ -119,7 +121,8 @@ func (a app) prepareNodeCmd() *cobra.Command {
 	n.cmd.Flags().StringVar(&n.overrides, "overrides", "{}",
 		"JSON object to merge into the node's configuration; null removes a key")
 	n.cmd.Flags().StringVar(&n.backup, "backup", "", "location of the backup from which to recover")
-	n.restorer.AddFlags(n.cmd, a.Env)
+	n.store.AddStoreFlags(n.cmd, a.Env)
+	cmdutil.AddKeyringLossFlag(n.cmd, &n.acceptsKeyringLoss)
 	return newPrepareCmd(n.cmd, n.prepare)
 }
 
@@ -173,11 +176,32 @@ func (n *nodePod) recoverIfAsked(ctx context.Context, part founding.Files) error
 	if err := volume.FillProfile(part); err != nil {
 		return err
 	}
-	err = n.restorer.Restore(ctx, n.App, n.cmd, n.backup, askedAt)
-	if errors.Is(err, recovery.ErrNotNeeded) {
+	err = n.restoreBackup(ctx, askedAt)
+	if errors.Is(err, restore.ErrNotNeeded) {
 		fmt.Fprintf(n.Err, "%v; so the node starts as always\n", err)
 	} else if err != nil {
 		return err
 	}
 	return volume.EndRequest(part)
+}
+
+func (n *nodePod) restoreBackup(ctx context.Context, askedAt time.Time) (err error) {
+	r := &restore.Recovery{
+		Backup: n.backup,
+		Open: func(ctx context.Context, scratch string) (*backup.Place, error) {
+			return n.store.OpenPlace(ctx, n.App, n.backup, scratch)
+		},
+		Known: recoveryplan.Options{
+			AcceptKeyringLoss: n.acceptsKeyringLoss, Progress: n.SurveyPrinter(),
+		},
+	}
+	r.User, err = n.FolderUser(cmdutil.CredentialReader(n.cmd), cmdutil.SignerFlags{})
+	if err != nil {
+		return err
+	}
+	if err := r.PrepareVolume(ctx, askedAt); err != nil {
+		return cmdutil.WithRestoreExitCode(cmdutil.WithFoundingExitCode(err))
+	}
+	cmdutil.WriteRecoverySteps(n.Err, r, nil)
+	return nil
 }

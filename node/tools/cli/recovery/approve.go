@@ -19,6 +19,7 @@ import (
 	"concordat/node/tools/follow"
 	"concordat/node/tools/recover/approve"
 	"concordat/node/tools/recover/recoveryplan"
+	"concordat/node/tools/recover/restore"
 )
 
 // approveTimeout is how long the command waits for other people by default.
@@ -173,7 +174,7 @@ type approver struct {
 	repeats cmdutil.RepeatFilter
 }
 
-func (p *approver) Tell(text string) { fmt.Fprintln(p.Err, escape.Line(text)) }
+func (p *approver) Tell(text string) { p.Say(text) }
 
 func (p *approver) TellWait(reason string) {
 	if p.repeats.Passes(reason, time.Now()) {
@@ -190,7 +191,7 @@ func (p *approver) Agrees(ctx context.Context, silent []string) bool {
 func (p *approver) FindUndone(ctx context.Context, c *client.Client,
 	last ledger.TxID) *recoveryplan.Undone {
 	f := p.flags
-	h, closeHand := openHand(ctx, f.backup.activeProfile(), f.memory.Path, f.backup.name)
+	h, closeHand := restore.OpenHand(ctx, f.backup.activeProfile(), f.memory.Path, f.backup.name)
 	defer closeHand()
 	return h.Undone(ctx, recoveryplan.NodeLedger(c), last)
 }

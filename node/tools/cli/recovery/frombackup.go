@@ -11,14 +11,19 @@ import (
 
 	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/cli/founding"
+	"concordat/node/tools/govern/founding"
+	"concordat/node/tools/govern/rejoin"
 )
 
 // backupFlags say how to read a backup, and where the member's node is.
 type backupFlags struct {
-	place   cmdutil.StoreFlags
-	rebuild founding.Rebuild
-	cmd     *cobra.Command
+	place cmdutil.StoreFlags
+	// rebuild has the flags that need no reading.
+	rebuild rejoin.Rebuild
+	// serviceCert names a certificate to trust, and key a member's key that is not in the folder.
+	serviceCert string
+	key         cmdutil.SignerFlags
+	cmd         *cobra.Command
 	// name is the backup from which `recover approve` rebuilt the folder, "" for none.
 	name string
 }
@@ -28,7 +33,17 @@ func (f *backupFlags) activeProfile() *profile.Profile { return cmdutil.ActivePr
 func (f *backupFlags) addFlags(c *cobra.Command, env func(string) string) {
 	f.cmd = c
 	f.place.AddStoreFlags(c, env)
-	f.rebuild.AddFlags(c)
+	cmdutil.AddAddressFlags(c, &f.rebuild.Addresses)
+}
+
+// loadRebuild reads the files that the flags name.
+func (f *backupFlags) loadRebuild(a *cmdutil.App) (r rejoin.Rebuild, err error) {
+	r = f.rebuild
+	r.User, err = a.FolderUser(cmdutil.CredentialReader(f.cmd), f.key)
+	if err == nil && f.serviceCert != "" {
+		r.ServiceCert, err = cmdutil.ReadServiceCert(f.serviceCert)
+	}
+	return r, err
 }
 
 // makeScratchDir makes an empty folder for a command's temporary files. It is in the working
@@ -59,32 +74,36 @@ func (a app) rebuildForApproval(ctx context.Context, c *cobra.Command, f *approv
 	defer os.RemoveAll(scratch)
 	place, err := f.backup.place.OpenPlace(ctx, a.App, name, scratch)
 	if err != nil {
-		return err
+		return cmdutil.WithCopyExitCode(err)
 	}
-	r := &f.backup.rebuild
-	r.Allow, _ = c.Flags().GetStringSlice("allow") // the flag exists
+	b := &f.backup
+	b.rebuild.Allow, _ = c.Flags().GetStringSlice("allow") // the flag exists
 	if c.Flags().Changed("service-cert") {
-		r.ServiceCert = f.Cert
+		b.serviceCert = f.Cert
 	}
 	if c.Flags().Changed("url") {
-		if r.URLs, err = founding.ParseURLs(f.URL); err != nil {
-			return err
+		if b.rebuild.URLs, err = founding.ParseURLs(f.URL); err != nil {
+			return cmdutil.UsageError(err)
 		}
 	}
 	if c.Flags().Changed("signer") || c.Flags().Changed("member-key") {
-		r.Key = f.signer
+		b.key = f.signer
 		if !c.Flags().Changed("member-cert") { // else it is that of another profile
-			r.Key.MemberCert = ""
+			b.key.MemberCert = ""
 		}
 	}
-	folder, err := r.Run(ctx, a.App, c, place.Ledger)
+	r, err := b.loadRebuild(a.App)
 	if err != nil {
 		return err
+	}
+	folder, err := r.Run(ctx, place.Ledger)
+	if err != nil {
+		return cmdutil.WithFoundingExitCode(err)
 	}
 	if folder.At == nil {
 		a.Warn("the ledger has no node of your operator: for one, run this command again with --address")
 	}
-	if !r.Key.IsManual() { // it has the same key, and the form that the ledger has
+	if !b.key.IsManual() { // it has the same key, and the form that the ledger has
 		f.signer.MemberCert = folder.Profile.MemberCert
 	}
 	f.backup.name = name

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"concordat/node/attest/platform"
-	"concordat/node/tools/cli/founding"
-	folders "concordat/node/tools/govern/founding"
+	"concordat/node/tools/govern/founding"
+	"concordat/node/tools/govern/rejoin"
 	"concordat/node/tools/operate/nodeline"
 	"concordat/tests/fixture"
 )
@@ -31,8 +31,9 @@ func TestARecoveryGoesByTheRememberedCommand(t *testing.T) {
 			if line := strings.Fields(c.remembered); len(line) > 0 {
 				fixture.Check(t, nodeline.Folder(".").Store(t.TempDir(), line))
 			}
-			s := &start{nodeLine: strings.Fields(c.given), folder: new(founding.Rebuilt)}
-			s.folder.Present = &folders.Present{Code: folders.Code{Platform: c.on}}
+			s := &start{nodeLine: strings.Fields(c.given)}
+			s.recovery.Folder = new(rejoin.Rebuilt)
+			s.recovery.Folder.Present = &founding.Present{Code: founding.Code{Platform: c.on}}
 			fixture.Equal(t, s.isMachine(), c.isMachine)
 		})
 	}

@@ -38,11 +38,3 @@ func (n *newCode) String() string { return strings.Join(*n, ",") }
 
 // Type implements pflag.Value.
 func (*newCode) Type() string { return "stringArray" }
-
-// asFlags returns the flag for another command line, with a space before it.
-func (n newCode) asFlags() (text string) {
-	for _, digest := range n {
-		text += " --new-code " + digest
-	}
-	return text
-}

@@ -3,24 +3,23 @@ package recovery
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"concordat/ledger"
 	"concordat/ledger/base/escape"
 	"concordat/ledger/keys"
 	"concordat/node/client/credential"
+	"concordat/node/client/profile"
 	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/recover/recoveryplan"
+	"concordat/node/tools/recover/restore"
 )
 
 type planFlags struct {
@@ -39,11 +38,6 @@ type keyringFlags struct {
 func (f *keyringFlags) addDirFlag(c *cobra.Command) {
 	c.Flags().StringArrayVar(&f.dirs, "keyring", nil,
 		"folder with further files of the keyring; may be repeated")
-}
-
-func (f *keyringFlags) addLossFlag(c *cobra.Command) {
-	c.Flags().BoolVar(&f.acceptsLoss, "accept-keyring-loss", false,
-		"go on although no copy has the keyring; sealed data is then unreadable")
 }
 
 func (a app) planCmd() *cobra.Command {
@@ -66,7 +60,7 @@ func (a app) planCmd() *cobra.Command {
 		},
 	}
 	f.addFlags(c)
-	f.keyring.addLossFlag(c)
+	cmdutil.AddKeyringLossFlag(c, &f.keyring.acceptsLoss)
 	return c
 }
 
@@ -114,7 +108,7 @@ func (f *planFlags) loadOptions() (o recoveryplan.Options, err error) {
 	if err != nil {
 		return o, fmt.Errorf("the service's certificate: %s: %w", f.serviceCert, err)
 	}
-	o.Service, o.ServiceText = certs[0], string(text) // surveyUnderEach also tries the others
+	o.Service, o.ServiceText = certs[0], string(text) // SurveyUnderEach also tries the others
 	return o, nil
 }
 
@@ -128,22 +122,19 @@ func addKnownCommit(o *recoveryplan.Options, known string) error {
 	return err
 }
 
-// errUnsafePlan follows a plan that must not be carried out as it is.
-var errUnsafePlan = errors.New("do not recover yet: see the warnings")
-
 func (a app) runPlan(ctx context.Context, f *planFlags, dirs []string) error {
 	o, err := f.loadOptions()
 	if err != nil {
 		return err
 	}
-	o.Progress = a.progressPrinter()
-	p, err := surveyUnderEach(ctx, dirs, &o, []byte(o.ServiceText))
+	o.Progress = a.SurveyPrinter()
+	p, err := recoveryplan.SurveyUnderEach(ctx, dirs, &o, []byte(o.ServiceText))
 	if err != nil {
 		return err
 	}
 	v := newPlanView(p)
 	v.Checked = o.ServiceText != ""
-	undone := findUndone(ctx, a.folderProfile(), p.Copies, f.atLeast)
+	undone := restore.FindUndone(ctx, a.folderProfile(), p.Copies, f.atLeast)
 	for i, c := range p.Copies {
 		v.Copies[i].Undone = undone[c]
 	}
@@ -151,45 +142,9 @@ func (a app) runPlan(ctx context.Context, f *planFlags, dirs []string) error {
 		return err
 	}
 	if !p.Safe {
-		return cmdutil.Refused(errUnsafePlan)
+		return cmdutil.Refused(recoveryplan.ErrUnsafe)
 	}
 	return nil
-}
-
-// surveyUnderEach surveys the copies under each trusted certificate. The plan is the first of those
-// whose best copy reaches farthest, and chosen is left with its certificate.
-func surveyUnderEach(ctx context.Context, dirs []string, chosen *recoveryplan.Options,
-	trusted []byte) (best *recoveryplan.Plan, err error) {
-	o := *chosen
-	for _, text := range keys.SplitCertsPEM(trusted) {
-		o.Service, _ = keys.ParseCertPEM(text) // nil for none; the caller has read them
-		if o.ServiceText != "" {
-			o.ServiceText = string(text)
-		}
-		p, err := recoveryplan.Survey(ctx, dirs, o)
-		if err != nil {
-			return nil, err
-		}
-		if best == nil || p.Best != nil &&
-			(best.Best == nil || p.Best.LastSigned.Seqno > best.Best.LastSigned.Seqno) {
-			best, *chosen = p, o
-		}
-	}
-	return best, nil
-}
-
-// progressInterval is the time between two lines about a long survey.
-const progressInterval = 2 * time.Second
-
-func (a app) progressPrinter() func(string, ledger.Seqno, ledger.Seqno) {
-	lastPrinted := time.Now()
-	return func(copy string, done, target ledger.Seqno) {
-		if time.Since(lastPrinted) < progressInterval {
-			return
-		}
-		lastPrinted = time.Now()
-		fmt.Fprintf(a.Err, "reading %s: %d of %d\n", copy, done, target)
-	}
 }
 
 type planView struct {
@@ -369,4 +324,19 @@ func formatRecoveryCount(n uint64) string {
 		return "never recovered"
 	}
 	return "recovered " + escape.Plural(n, "time", "times")
+}
+
+// folderProfile returns the profile of the working folder, nil if it has none that may be used.
+func (a app) folderProfile() *profile.Profile {
+	p, err := profile.ReadFolder(".")
+	if p == nil || err != nil || a.ProfileStore().CheckFolder(".", p) != nil {
+		return nil
+	}
+	return p
+}
+
+func writeUndone(w io.Writer, indent string, u *recoveryplan.Undone) {
+	for _, line := range u.Lines() {
+		fmt.Fprintln(w, indent+line)
+	}
 }

@@ -19,6 +19,7 @@ import (
 	"concordat/node/client/credential"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/recover/recoveryplan"
+	"concordat/node/tools/recover/restore"
 )
 
 type rehearseFlags struct {
@@ -65,14 +66,14 @@ func (a app) runRehearsal(ctx context.Context, f *rehearseFlags, files credentia
 	if ctx == nil {
 		ctx = context.Background()
 	}
-	o := recoveryplan.Rehearsal{Dir: dir, OnStep: a.printStep, OnProgress: a.progressPrinter()}
+	o := recoveryplan.Rehearsal{Dir: dir, OnStep: a.printStep, OnProgress: a.SurveyPrinter()}
 	var err error
 	if o.Survey, err = f.loadOptions(); err != nil {
 		return err
 	}
-	o.Survey.Progress = a.progressPrinter()
+	o.Survey.Progress = a.SurveyPrinter()
 	if trusted := []byte(o.Survey.ServiceText); len(keys.SplitCertsPEM(trusted)) > 1 {
-		if _, err := surveyUnderEach(ctx, []string{dir}, &o.Survey, trusted); err != nil {
+		if _, err := recoveryplan.SurveyUnderEach(ctx, []string{dir}, &o.Survey, trusted); err != nil {
 			return err
 		}
 	}
@@ -103,7 +104,7 @@ func (a app) runRehearsal(ctx context.Context, f *rehearseFlags, files credentia
 	out := newRehearsalView(dir, r)
 	if r.Copy != nil {
 		copies := []*recoveryplan.Copy{r.Copy}
-		out.Undone = findUndone(ctx, a.folderProfile(), copies, f.atLeast)[r.Copy]
+		out.Undone = restore.FindUndone(ctx, a.folderProfile(), copies, f.atLeast)[r.Copy]
 	}
 	if err := a.Print(out, out.writeText); err != nil {
 		return err

@@ -8,22 +8,17 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
-	"concordat/ledger/keys"
 	"concordat/node/attest/platform"
-	"concordat/node/cluster/boot"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/cli/founding"
-	folders "concordat/node/tools/govern/founding"
+	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/operate/nodeline"
 	"concordat/node/tools/operate/supervise"
 	"concordat/node/tools/recover/backup"
-	"concordat/node/tools/recover/recoveryplan"
+	"concordat/node/tools/recover/restore"
 )
 
 type startFlags struct {
@@ -61,20 +56,21 @@ func (a app) startCmd() *cobra.Command {
 			if err := cmdutil.ValidateSiteFlags(c); err != nil {
 				return err
 			}
-			if folders.IsExported(".") {
+			if founding.IsExported(".") {
 				return cmdutil.Usagef("this folder's node runs in Kubernetes: run `concordat kubernetes export --recover`")
 			}
-			f.startsNothing = f.startsNothing || folders.HasUnits(".")
+			f.startsNothing = f.startsNothing || founding.HasUnits(".")
 			ctx, stop := cmdutil.CancelOnSignal(c.Context())
 			defer stop()
-			s := &start{app: a, cmd: c, flags: &f, copy: args[0], nodeLine: nodeLine}
+			s := &start{app: a, cmd: c, flags: &f, nodeLine: nodeLine}
+			s.recovery.Backup = args[0]
 			return s.run(ctx)
 		},
 	}
 	f.addFlags(c, a.Env)
-	f.rebuild.Key.AddFlags(c)
+	f.key.AddFlags(c)
 	cmdutil.AddSiteFlags(c)
-	c.Flags().StringVar(&f.rebuild.ServiceCert, "service-cert", "",
+	c.Flags().StringVar(&f.serviceCert, "service-cert", "",
 		"certificate of the lost service or its authority (default: the folder's, or the one that your member acknowledged)")
 	c.Flags().StringSliceVar(&f.rebuild.Allow, "allow", nil,
 		"weaker evidence to accept beyond what members listed, as for concordat follow")
@@ -84,7 +80,7 @@ func (a app) startCmd() *cobra.Command {
 		"only write the folder, for a node that systemd runs")
 	f.newCode.addFlag(c)
 	f.keyring.addDirFlag(c)
-	f.keyring.addLossFlag(c)
+	cmdutil.AddKeyringLossFlag(c, &f.keyring.acceptsLoss)
 	return c
 }
 
@@ -94,13 +90,7 @@ type start struct {
 	cmd      *cobra.Command
 	flags    *startFlags
 	nodeLine []string
-	known    recoveryplan.Options
-	// copy is the backup, and then the folder to which it was restored.
-	copy string
-	// fetched is the folder with the ledger of a follower on another machine, "" for none.
-	fetched string
-	folder  *founding.Rebuilt
-	best    *recoveryplan.Copy
+	recovery restore.Recovery
 }
 
 func (s *start) run(ctx context.Context) error {
@@ -115,12 +105,12 @@ func (s *start) run(ctx context.Context) error {
 	if err := s.checkNode(ctx); err != nil {
 		return err
 	}
-	s.fetchFollowersCopy(ctx, scratch)
+	s.recovery.FetchFollowersCopy(ctx, scratch)
 	if s.isMachine() {
 		return s.prepareMachine(ctx)
 	}
 	var site *supervise.Site
-	if !folders.HasUnits(".") { // else nothing runs in this folder
+	if !founding.HasUnits(".") { // else nothing runs in this folder
 		if site, err = s.OpenSite(s.cmd, ".", s.nodeLine); err != nil {
 			return err
 		}
@@ -129,33 +119,20 @@ func (s *start) run(ctx context.Context) error {
 	if err := s.prepareLedger(ctx); err != nil {
 		return err
 	}
-	if err := cmp.Or(s.instruct("."), os.RemoveAll(scratch)); err != nil {
+	if err := cmp.Or(s.recovery.Instruct("."), os.RemoveAll(scratch)); err != nil {
 		return err
 	}
 	if s.flags.startsNothing {
 		return s.printPrepared(".", "wrote node/: its node begins the recovery at its next start, however you run it\n"+
 			"for a server, run `concordat systemd export`, and the lines that it prints\n")
 	}
-	s.writeNext(s.Err)
+	cmdutil.WriteRecoverySteps(s.Err, &s.recovery, s.flags.newCode)
 	return cmdutil.WithSiteExitCode(site.Run(ctx))
-}
-
-// instruct gives the node of a folder the keyring, and then the instruction to recover.
-func (s *start) instruct(dir string) error {
-	if err := s.best.Keyring.CopyTo(filepath.Join(dir, nodeKeyringDir())); err != nil {
-		return err
-	}
-	previous, err := keys.ParseCertPEM([]byte(s.best.Service.Certificate))
-	if err != nil {
-		return err
-	}
-	i := boot.Instruction{Task: boot.RecoverTask, Previous: previous}
-	return i.Write(filepath.Join(dir, folders.NodeDir))
 }
 
 // isMachine reports whether the node runs from a data disk.
 func (s *start) isMachine() bool {
-	line, on := nodeline.Line(s.nodeLine), s.folder.Code.Platform
+	line, on := nodeline.Line(s.nodeLine), s.recovery.Folder.Code.Platform
 	if len(line) == 0 {
 		line = nodeline.Folder(".").Peek()
 	}
@@ -168,15 +145,15 @@ func (s *start) prepareMachine(ctx context.Context) error {
 	if err := s.prepareLedger(ctx); err != nil {
 		return err
 	}
-	dir, err := copyNodeFolder()
+	dir, err := restore.CopyNodeFolder()
 	if err == nil {
-		err = s.instruct(dir)
+		err = s.recovery.Instruct(dir)
 	}
 	if err != nil {
 		return err
 	}
 	advice := fmt.Sprintf("wrote %s: run `concordat image disk` there, boot that disk, and delete %[1]s\n", dir)
-	if s.best.Keyring != nil {
+	if s.recovery.Best.Keyring != nil {
 		advice += "no later erasure reaches the keyring in a copy that stays\n"
 	}
 	return s.printPrepared(dir, advice)
@@ -185,76 +162,56 @@ func (s *start) prepareMachine(ctx context.Context) error {
 func (s *start) printPrepared(dir, advice string) error {
 	return s.Print(map[string]string{"folder": dir}, func(w io.Writer) {
 		fmt.Fprint(w, advice)
-		s.writeNext(w)
+		cmdutil.WriteRecoverySteps(w, &s.recovery, s.flags.newCode)
 	})
 }
 
-func (s *start) writeNext(w io.Writer) {
-	fmt.Fprintf(w, "the recovery keeps all transactions up to %s\n\n"+
-		"next, while the node runs, each member in the folder of its keys:\n"+
-		"  concordat recover approve BACKUP --url https://%s%s\n"+
-		"and then each other organisation:\n  concordat up  # or, with servers: concordat systemd export\n\n", s.best.LastSigned, s.folder.At.RPC,
-		s.flags.newCode.asFlags())
-	if len(s.flags.newCode) > 0 {
-		fmt.Fprint(w, "each member should first compare that digest with its own build of the new code\n\n")
-	}
-}
-
-// readBackup audits the backup, and rebuilds the folder.
+// readBackup reads the files that the flags name, and then the backup.
 func (s *start) readBackup(ctx context.Context, scratch string) (err error) {
-	s.known, err = (&planFlags{atLeast: s.flags.atLeast, keyring: s.flags.keyring}).loadOptions()
-	if err != nil {
+	r, f := &s.recovery, s.flags
+	if r.Known, err = (&planFlags{atLeast: f.atLeast, keyring: f.keyring}).loadOptions(); err != nil {
 		return err
 	}
-	place, err := s.flags.place.OpenPlace(ctx, s.App, s.copy, scratch)
-	if err != nil {
+	if r.Rebuild, err = f.loadRebuild(s.App); err != nil {
 		return err
 	}
-	if place.IsBackup {
-		s.copy = filepath.Join(scratch, "backup")
-		s.flags.rebuild.Check = func(cert []byte) error {
-			check := backup.Check{From: place.Store, Staging: scratch, ServiceCert: cert}
-			if v, err := check.Restore(ctx, s.copy); err != nil && !hasOnlyKeyringDamage(v) {
-				return fmt.Errorf("%w; to go on with what is left, name the folder that `concordat backup restore` writes", err)
-			}
-			return nil
-		}
+	r.KnownDirs = f.atLeast
+	r.Open = func(ctx context.Context, scratch string) (*backup.Place, error) {
+		return f.place.OpenPlace(ctx, s.App, r.Backup, scratch)
 	}
-	s.folder, err = s.flags.rebuild.Run(ctx, s.App, s.cmd, place.Ledger)
-	return err
+	return cmdutil.WithFoundingExitCode(r.ReadBackup(ctx, scratch))
 }
 
-// hasOnlyKeyringDamage reports whether the plan may decide, which looks into other copies too.
-func hasOnlyKeyringDamage(v *backup.Verdict) bool {
-	return v != nil && len(v.Damage) > 0 && !slices.ContainsFunc(v.Damage,
-		func(d backup.Damage) bool { return !strings.HasPrefix(d.File, keyringFolder) })
+func (s *start) prepareLedger(ctx context.Context) error {
+	s.recovery.Known.Progress = s.SurveyPrinter()
+	return cmdutil.WithRestoreExitCode(s.recovery.PrepareLedger(ctx))
 }
 
 // checkNode refuses a node that cannot start, or that no member would approve.
 func (s *start) checkNode(ctx context.Context) error {
-	if url := s.folder.FindOpenNode(ctx); url != "" {
+	if url := s.recovery.Folder.FindOpenNode(ctx); url != "" {
 		return cmdutil.Refused(fmt.Errorf("the service still answers at %s: join it with `concordat up`, or have that node stopped first", url))
 	}
-	if s.folder.At == nil {
+	if s.recovery.Folder.At == nil {
 		return cmdutil.Usagef("the ledger has no node of your operator: say where others reach yours with --address HOST:PORT")
 	}
-	return s.checkProgram(s.folder.UnlistedProgram(), s.folder.RanUnsupportedRelease())
+	return s.checkProgram(s.recovery.Folder.UnlistedProgram(), s.recovery.Folder.RanUnsupportedRelease())
 }
 
 // checkProgram refuses a program that the backup does not list, unless --new-code names it.
 // unlisted is the digest of this program if that is so. If the backup's nodes were too old, so is
 // the code that it lists, and such a node may ignore the instruction and wait for ever.
 func (s *start) checkProgram(unlisted string, wereTooOld bool) error {
-	runsThis := !s.hasNodeLine() && s.folder.Code.Platform == platform.Virtual
+	runsThis := !s.hasNodeLine() && s.recovery.Folder.Code.Platform == platform.Virtual
 	switch {
 	case !runsThis && wereTooOld && len(s.flags.newCode) == 0:
-		return cmdutil.Refused(fmt.Errorf("the nodes of this backup ran a release before %s, which this command does not start: use a node of that release or a later one, and add --new-code with its digest, which each member must then approve", folders.OldestNode))
+		return cmdutil.Refused(fmt.Errorf("the nodes of this backup ran a release before %s, which this command does not start: use a node of that release or a later one, and add --new-code with its digest, which each member must then approve", founding.OldestNode))
 	case !runsThis || unlisted == "" || slices.Contains(s.flags.newCode, unlisted):
 		return nil
 	}
 	err := fmt.Errorf("the backup does not list this program: to recover with it, add --new-code %s, which each member must then approve", unlisted)
 	if !wereTooOld {
-		err = fmt.Errorf("%w; or name the program with the host data %s, by adding -- PROGRAM --config node/config.json", err, s.folder.Code.HostData)
+		err = fmt.Errorf("%w; or name the program with the host data %s, by adding -- PROGRAM --config node/config.json", err, s.recovery.Folder.Code.HostData)
 	}
 	return cmdutil.Refused(err)
 }

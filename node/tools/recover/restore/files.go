@@ -1,6 +1,6 @@
-// startfiles.go gives the node of `recover start` the best ledger that the organisation has.
+// startfiles.go gives the node the best ledger that the organisation has.
 
-package recovery
+package restore
 
 import (
 	"cmp"
@@ -18,7 +18,6 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/witness"
 	"concordat/node/cluster/recovery/lineage"
-	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/operate/ownnode"
@@ -30,7 +29,8 @@ const (
 	keyringFolder = "keyring"
 )
 
-var errLaterService = errors.New("your node has a later service than this backup: run `concordat up`; only if that one is lost too, name your follower's folder as the backup")
+// ErrLaterService means that the node has a service which has opened after that of the backup.
+var ErrLaterService = errors.New("your node has a later service than this backup: run `concordat up`; only if that one is lost too, name your follower's folder as the backup")
 
 // nodeKeyringDir returns the folder in which the organisation's node has its keyring.
 func nodeKeyringDir() string {
@@ -60,8 +60,8 @@ func hasLedger(dir string) bool {
 
 // listCopies returns the folders with a ledger. The node's is first, so that it stays if it is as
 // good as the others.
-func (s *start) listCopies() (dirs []string, err error) {
-	for _, dir := range []string{founding.NodeDir, s.copy, s.folder.Profile.Memory, s.fetched} {
+func (s *Recovery) listCopies() (dirs []string, err error) {
+	for _, dir := range []string{founding.NodeDir, s.copy, s.Folder.Profile.Memory, s.fetched} {
 		if dir == "" {
 			continue
 		}
@@ -75,10 +75,10 @@ func (s *start) listCopies() (dirs []string, err error) {
 	return dirs, nil
 }
 
-// fetchFollowersCopy brings the ledger of a follower on another machine here, since that is
+// FetchFollowersCopy brings the ledger of a follower on another machine here, since that is
 // usually ahead of the last backup.
-func (s *start) fetchFollowersCopy(ctx context.Context, scratch string) {
-	memory := s.folder.Profile.Memory
+func (s *Recovery) FetchFollowersCopy(ctx context.Context, scratch string) {
+	memory := s.Folder.Profile.Memory
 	if !follow.IsRemote(memory) || follow.MemoryOf(memory).Refresh(ctx) != nil {
 		return // readRemembered warns of a silent one
 	}
@@ -89,16 +89,16 @@ func (s *start) fetchFollowersCopy(ctx context.Context, scratch string) {
 	}
 }
 
-// prepareLedger makes the checks of `recover plan` with the follower's memory, and gives the node
+// PrepareLedger makes the checks of `recover plan` with the follower's memory, and gives the node
 // the best copy.
-func (s *start) prepareLedger(ctx context.Context) error {
-	o := s.known
+func (s *Recovery) PrepareLedger(ctx context.Context) error {
+	o := s.Known
 	files, err := chunk.OpenDir(filepath.Join(s.copy, "ledger"))
 	if err != nil {
 		return err
 	}
 	if hasLaterService(ctx, lineage.ReadLedger(files)) {
-		return cmdutil.Refused(errLaterService)
+		return ErrLaterService
 	}
 	dirs, err := s.listCopies()
 	if err != nil {
@@ -112,40 +112,41 @@ func (s *start) prepareLedger(ctx context.Context) error {
 	for _, root := range roots {
 		o.Roots = append(o.Roots, root.WithCheckpoints(nil))
 	}
-	trusted := s.folder.TrustedCert()
+	trusted := s.Folder.TrustedCert()
 	if _, err := keys.ParseCertsPEM(trusted); err != nil {
 		return err
 	}
 	// A folder that has lost its ledger may still have the keyring.
 	for _, dir := range []string{
-		nodeKeyringDir(), filepath.Join(s.folder.Profile.Memory, keyringFolder),
+		nodeKeyringDir(), filepath.Join(s.Folder.Profile.Memory, keyringFolder),
 	} {
 		if dir, err = filepath.Abs(dir); err != nil {
 			return err
 		}
 		o.Keyrings = append(o.Keyrings, dir)
 	}
-	o.Progress = s.progressPrinter()
-	plan, err := surveyUnderEach(ctx, dirs, &o, trusted)
+	plan, err := recoveryplan.SurveyUnderEach(ctx, dirs, &o, trusted)
 	if err != nil {
 		return err
 	}
 	s.Warn(plan.Warnings...)
 	if plan.Best != nil {
-		undone := findUndone(ctx, s.folder.Profile, []*recoveryplan.Copy{plan.Best},
-			s.flags.atLeast)
-		writeUndone(s.Err, "", undone[plan.Best])
+		undone := FindUndone(ctx, s.Folder.Profile, []*recoveryplan.Copy{plan.Best},
+			s.KnownDirs)
+		for _, line := range undone[plan.Best].Lines() {
+			s.Say(line)
+		}
 	}
 	if !plan.Safe {
-		return cmdutil.Refused(errUnsafePlan)
+		return recoveryplan.ErrUnsafe
 	}
-	s.best = plan.Best
+	s.Best = plan.Best
 	return s.placeFiles(ctx)
 }
 
 // readRemembered returns the root of the folder's follower, and that of one on another machine.
-func (s *start) readRemembered(ctx context.Context) (roots []*witness.Root, err error) {
-	dir := s.folder.Profile.Memory
+func (s *Recovery) readRemembered(ctx context.Context) (roots []*witness.Root, err error) {
+	dir := s.Folder.Profile.Memory
 	memories := []*follow.Memory{follow.MemoryIn(dir)}
 	if follow.IsRemote(dir) {
 		memories = append(memories, follow.MemoryOf(dir))
@@ -164,10 +165,10 @@ func (s *start) readRemembered(ctx context.Context) (roots []*witness.Root, err 
 }
 
 // placeFiles leaves the node its own ledger or the whole best one, whenever the power fails.
-func (s *start) placeFiles(ctx context.Context) error {
+func (s *Recovery) placeFiles(ctx context.Context) error {
 	own, err := filepath.Abs(nodeLedgerDir)
-	if err == nil && s.best.Ledger != own {
-		err = replaceLedger(ctx, s.best.Ledger)
+	if err == nil && s.Best.Ledger != own {
+		err = replaceLedger(ctx, s.Best.Ledger)
 	}
 	if err != nil {
 		return err
@@ -181,8 +182,8 @@ func (s *start) placeFiles(ctx context.Context) error {
 	return nil
 }
 
-// copyNodeFolder returns a new folder with a copy of the node's.
-func copyNodeFolder() (string, error) {
+// CopyNodeFolder returns a new folder with a copy of the node's.
+func CopyNodeFolder() (string, error) {
 	dir, err := os.MkdirTemp(".", "recovery-")
 	if err != nil {
 		return "", err

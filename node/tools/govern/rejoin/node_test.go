@@ -1,4 +1,4 @@
-package founding
+package rejoin
 
 import (
 	"encoding/json"
@@ -27,7 +27,7 @@ func TestJoinPassesOverARemovedNode(t *testing.T) {
 			"service_certificate": string(service.PEM), "status": "Retired",
 		})
 	})
-	err := new(lateJoin).auditNode(t.Context(), node.URL)
+	_, err := new(Audit).ReadNode(t.Context(), node.URL, "", "")
 	fixture.Fails(t, err, "members have removed it")
 	fixture.Equal(t, errors.As(err, new(*founding.Waiting)), true, "the next address is tried")
 }
@@ -51,20 +51,27 @@ func TestAnInterruptedAuditGoesOnInTheNextRun(t *testing.T) {
 			_, _ = w.Write(entry)
 		}
 	})
-	run := func() *lateJoin {
-		j := &lateJoin{audit: &audit{
-			followerDir: dir, anchor: fixture.File(t, filepath.Join(backup, "service_cert.pem")),
-		}}
-		_ = j.auditNode(t.Context(), node.URL) // the head tells how far it came
-		return j
+	run := func() *Audit {
+		x := &Audit{followerDir: dir, anchor: fixture.File(t, backup, "service_cert.pem")}
+		hasAdvanced, _ := x.ReadNode(t.Context(), node.URL, "", "") // the head tells how far it came
+		fixture.Equal(t, hasAdvanced, true)
+		return x
 	}
 	to.Store(commit.Seqno / 2)
 	first := run()
-	fixture.Equal(t, first.isAuditOver, false)
-	fixture.Equal(t, first.deadline.IsZero(), false, "progress moves the deadline")
-	from.Store(first.head.ID.Seqno)
+	fixture.Equal(t, first.IsOver, false)
+	from.Store(first.Head.ID.Seqno)
 	to.Store(commit.Seqno)
 	second := run()
-	fixture.Equal(t, second.head.ID, commit)
-	fixture.Equal(t, second.isAuditOver, true)
+	fixture.Equal(t, second.Head.ID, commit)
+	fixture.Equal(t, second.IsOver, true)
+}
+
+func TestOnlyTheLastDiscrepancyIsAccepted(t *testing.T) {
+	last := ledger.TxID{View: 2, Seqno: 9}
+	x := &Audit{progress: follow.Progress{Discrepancies: 2, LastDiscrepancy: last}}
+	for _, accepted := range []string{"", "2.8"} {
+		fixture.DeepEqual(t, x.Check(t.Context(), "", accepted), error(&DiscrepancyError{last}))
+	}
+	fixture.Check(t, x.Check(t.Context(), "", "2.9"))
 }

@@ -1,23 +1,21 @@
 // hand.go gathers the ledgers that may know more than the copy which is recovered.
 
-package recovery
+package restore
 
 import (
 	"context"
-	"fmt"
-	"io"
 	"os"
 
 	"concordat/node/client"
+	"concordat/node/client/credential"
 	"concordat/node/client/profile"
-	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/recover/recoveryplan"
 )
 
-// openHand returns the ledgers in some folders, and those of a profile's follower and nodes. Names
+// OpenHand returns the ledgers in some folders, and those of a profile's follower and nodes. Names
 // that are no folders of ledgers are left out. The profile may be nil.
-func openHand(ctx context.Context, p *profile.Profile, dirs ...string) (h *recoveryplan.Hand,
+func OpenHand(ctx context.Context, p *profile.Profile, dirs ...string) (h *recoveryplan.Hand,
 	closeHand func()) {
 	h = &recoveryplan.Hand{}
 	if p != nil {
@@ -31,7 +29,7 @@ func openHand(ctx context.Context, p *profile.Profile, dirs ...string) (h *recov
 	if p == nil || len(p.URLs) == 0 {
 		return h, h.Close
 	}
-	cert, err := cmdutil.ReadServiceCert(p.ServiceCert)
+	cert, err := credential.Reader{}.ReadCert(p.ServiceCert)
 	if err != nil {
 		return h, h.Close
 	}
@@ -46,20 +44,11 @@ func openHand(ctx context.Context, p *profile.Profile, dirs ...string) (h *recov
 	}
 }
 
-// folderProfile returns the profile of the working folder, nil if it has none that may be used.
-func (a app) folderProfile() *profile.Profile {
-	p, err := profile.ReadFolder(".")
-	if p == nil || err != nil || a.ProfileStore().CheckFolder(".", p) != nil {
-		return nil
-	}
-	return p
-}
-
-// findUndone returns what a recovery from each usable copy undoes, as far as the other copies, the
+// FindUndone returns what a recovery from each usable copy undoes, as far as the other copies, the
 // folders of known and the organisation's own ledgers tell.
-func findUndone(ctx context.Context, p *profile.Profile, copies []*recoveryplan.Copy,
+func FindUndone(ctx context.Context, p *profile.Profile, copies []*recoveryplan.Copy,
 	known []string) map[*recoveryplan.Copy]*recoveryplan.Undone {
-	h, closeHand := openHand(ctx, p, known...)
+	h, closeHand := OpenHand(ctx, p, known...)
 	defer closeHand()
 	ledgers := make([]*recoveryplan.Ledger, len(copies))
 	for i, c := range copies {
@@ -72,10 +61,4 @@ func findUndone(ctx context.Context, p *profile.Profile, copies []*recoveryplan.
 		}
 	}
 	return undone
-}
-
-func writeUndone(w io.Writer, indent string, u *recoveryplan.Undone) {
-	for _, line := range u.Lines() {
-		fmt.Fprintln(w, indent+line)
-	}
 }
