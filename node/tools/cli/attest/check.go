@@ -141,7 +141,8 @@ func (p *checkPolicy) checkEndorser(c *attest.UVMClaims) error {
 
 // formatVerifier verifies evidence with its collateral. A usage error is returned as it is, and
 // evidence that does not verify as cmdutil.Refused.
-type formatVerifier func(p *checkPolicy, evidence []byte, collateral [][]byte) (*attest.Claims, error)
+type formatVerifier func(p *checkPolicy, evidence []byte,
+	collateral [][]byte) (*attest.Claims, error)
 
 var formatVerifiers = map[string]formatVerifier{
 	"sgx": func(p *checkPolicy, e []byte, c [][]byte) (*attest.Claims, error) {

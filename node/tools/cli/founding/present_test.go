@@ -11,7 +11,8 @@ import (
 )
 
 func TestAfterAnUpgradeJoinAdvisesTheRunningProgram(t *testing.T) {
-	own := founding.Code{Platform: platform.Virtual, HostData: fixture.Must(founding.ProgramDigest())(t)}
+	digest := fixture.Must(founding.ProgramDigest())(t)
+	own := founding.Code{Platform: platform.Virtual, HostData: digest}
 	other := founding.Code{Platform: platform.Virtual, HostData: strings.Repeat("5f", 32)}
 	for name, c := range map[string]struct {
 		invited  founding.Code

@@ -73,7 +73,8 @@ func (a app) runRehearsal(ctx context.Context, f *rehearseFlags, files credentia
 	}
 	o.Survey.Progress = a.SurveyPrinter()
 	if trusted := []byte(o.Survey.ServiceText); len(keys.SplitCertsPEM(trusted)) > 1 {
-		if _, err := recoveryplan.SurveyUnderEach(ctx, []string{dir}, &o.Survey, trusted); err != nil {
+		_, err := recoveryplan.SurveyUnderEach(ctx, []string{dir}, &o.Survey, trusted)
+		if err != nil {
 			return err
 		}
 	}

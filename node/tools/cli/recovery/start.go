@@ -169,7 +169,8 @@ func (s *start) printPrepared(dir, advice string) error {
 // readBackup reads the files that the flags name, and then the backup.
 func (s *start) readBackup(ctx context.Context, scratch string) (err error) {
 	r, f := &s.recovery, s.flags
-	if r.Known, err = (&planFlags{atLeast: f.atLeast, keyring: f.keyring}).loadOptions(); err != nil {
+	plan := planFlags{atLeast: f.atLeast, keyring: f.keyring}
+	if r.Known, err = plan.loadOptions(); err != nil {
 		return err
 	}
 	if r.Rebuild, err = f.loadRebuild(s.App); err != nil {
@@ -189,13 +190,14 @@ func (s *start) prepareLedger(ctx context.Context) error {
 
 // checkNode refuses a node that cannot start, or that no member would approve.
 func (s *start) checkNode(ctx context.Context) error {
-	if url := s.recovery.Folder.FindOpenNode(ctx); url != "" {
+	folder := s.recovery.Folder
+	if url := folder.FindOpenNode(ctx); url != "" {
 		return cmdutil.Refused(fmt.Errorf("the service still answers at %s: join it with `concordat up`, or have that node stopped first", url))
 	}
-	if s.recovery.Folder.At == nil {
+	if folder.At == nil {
 		return cmdutil.Usagef("the ledger has no node of your operator: say where others reach yours with --address HOST:PORT")
 	}
-	return s.checkProgram(s.recovery.Folder.UnlistedProgram(), s.recovery.Folder.RanUnsupportedRelease())
+	return s.checkProgram(folder.UnlistedProgram(), folder.RanUnsupportedRelease())
 }
 
 // checkProgram refuses a program that the backup does not list, unless --new-code names it.

@@ -98,7 +98,8 @@ func (x *Audit) Check(ctx context.Context, told, accepted string) error {
 			return err
 		}
 	}
-	if last := x.progress.LastDiscrepancy; x.progress.Discrepancies > 0 && accepted != last.String() {
+	last := x.progress.LastDiscrepancy
+	if x.progress.Discrepancies > 0 && accepted != last.String() {
 		return &DiscrepancyError{last}
 	}
 	return nil

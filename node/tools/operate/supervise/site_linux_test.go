@@ -15,7 +15,9 @@ import (
 
 func newOptions(t *testing.T) Options {
 	log := new(fixture.Log)
-	return Options{Stream: log, Log: log, Say: func(string) {}, Profiles: profile.Store(t.TempDir())}
+	return Options{
+		Stream: log, Log: log, Say: func(string) {}, Profiles: profile.Store(t.TempDir()),
+	}
 }
 
 // exitCode returns that of a process which has failed.

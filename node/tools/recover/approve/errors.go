@@ -78,7 +78,8 @@ func isPassing(err error) bool {
 		return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
 	}
 	s, isAnswer := errors.AsType[*client.ServiceError](err)
-	isClosed := is(syscall.ECONNREFUSED, client.ErrInvalid) || isAnswer && s.Code == "FrontendNotOpen"
+	isClosed := is(syscall.ECONNREFUSED, client.ErrInvalid) ||
+		isAnswer && s.Code == "FrontendNotOpen"
 	switch {
 	case is(ErrRefused, ErrNothingToApprove, follow.ErrTurnedBack, follow.ErrUnsafe):
 		return false

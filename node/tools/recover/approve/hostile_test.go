@@ -44,7 +44,7 @@ var (
 type scene struct {
 	*fakeNode
 	Options
-	// older is the lost service before its last transactions. The member's follower has all of lost.
+	// The member's follower has all of lost. older lacks its last transactions.
 	older, lost service
 	memory      string
 	knownURLs   []string
@@ -66,7 +66,8 @@ func newScene(t *testing.T, status string, hasPin bool) *scene {
 	s.fakeNode = serve(s.lost.recovered(), s.lost.id.PEM, status)
 	s.share, s.dealt.Commitments = deal(t)
 
-	key, cert, err := keys.NewIdentity(rand.Reader, elliptic.P256(), "member", keys.ValidForDays(time.Now(), 1))
+	key, cert, err := keys.NewIdentity(rand.Reader, elliptic.P256(), "member",
+		keys.ValidForDays(time.Now(), 1))
 	fixture.Check(t, err)
 	s.Options = Options{
 		URLs: []string{s.url}, Member: fixture.Must(client.NewMember(cert, fixture.Must(key.PEM())(t)))(t),
@@ -160,7 +161,8 @@ func TestAGenuineSuccessorGetsTheShare(t *testing.T) {
 				s.turn = map[moment]func(*scene){atOnce: change}
 				r := fixture.Must(s.run())(t)
 				fixture.Equal(t, r.WaitingFor, "")
-				fixture.Equal(t, [3]bool{r.Open, r.ShareSubmitted, r.Voted}, [3]bool{true, true, needsVote})
+				fixture.Equal(t, r.Open && r.ShareSubmitted, true)
+				fixture.Equal(t, r.Voted, needsVote)
 				fixture.Equal(t, r.Kept.Previous, s.lost.id.Key.ID())
 				fixture.DeepEqual(t, s.shares, [][]byte{s.share})
 			})
@@ -184,7 +186,8 @@ var hostileSuccessors = map[string]struct {
 }{
 	"no certificate": {always, func(s *scene) { s.shown = "" }, ErrNoService, "check the address"},
 	"the certificate of an authority": {always, func(s *scene) {
-		s.shown = string(fixture.Must(keys.AuthorityCert(rand.Reader, s.id.Key, keys.CertValidity(s.id.Cert)))(s.t))
+		valid := keys.CertValidity(s.id.Cert)
+		s.shown = string(fixture.Must(keys.AuthorityCert(rand.Reader, s.id.Key, valid))(s.t))
 	}, ErrNoService, "check the address"},
 	"a certificate whose key it lacks": {always, func(s *scene) {
 		s.own.Identity = s.recovered().node

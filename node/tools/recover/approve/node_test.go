@@ -128,7 +128,9 @@ func (n *fakeNode) get(r *http.Request) any {
 	case "/node/network":
 		return object{"service_certificate": n.shown, "service_status": n.status, "primary_id": n.primary}
 	case "/gov/service/info":
-		return client.ServiceInfo{Status: n.status, Certificate: n.governed, Created: n.fromEnd(1).ID().String()}
+		return client.ServiceInfo{
+			Status: n.status, Certificate: n.governed, Created: n.fromEnd(1).ID().String(),
+		}
 	case "/node/state":
 		return object{"state": n.state}
 	case "/node/service/previous_identity":
