@@ -69,9 +69,9 @@ func newScene(t *testing.T, status string, hasPin bool) *scene {
 	key, cert, err := keys.NewIdentity(rand.Reader, elliptic.P256(), "member",
 		keys.ValidForDays(time.Now(), 1))
 	fixture.Check(t, err)
+	member := fixture.Must(client.NewMember(cert, fixture.Must(key.PEM())(t)))(t)
 	s.Options = Options{
-		URLs: []string{s.url}, Member: fixture.Must(client.NewMember(cert, fixture.Must(key.PEM())(t)))(t),
-		Person: s,
+		URLs: []string{s.url}, Member: member, Person: s,
 		VerifyNode: func(id string, row *tables.NodeInfo, _ time.Time) (*attest.Claims, error) {
 			return nodeevidence.VerifyRow(s.verifiers, id, row)
 		},
