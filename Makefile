@@ -225,7 +225,7 @@ flip: need-go ## change every byte of a recorded ledger and every bit of evidenc
 mutations: mutations-virtual mutations-timed ## bugs put in on purpose: simulators, model and tests must catch every fourth, and with SOAK=1 each
 
 mutations-virtual: need-go
-	$(GOTEST) ./tests/sim ./consensus/core ./governance/certs ./node/host/machine ./ledger/snapshot ./node/cluster/transfer ./node/storage/keyrings ./node/cluster/recovery/election ./tests/sim/recoveries/auto ./tests/sim/founding -run TestMutations -mutations -count=1 -timeout 60m
+	$(GOTEST) ./tests/sim ./consensus/core ./governance/certs ./node/host/machine ./ledger/snapshot ./node/cluster/transfer ./node/storage/keyrings ./node/cluster/boot ./tests/sim/recoveries/auto ./tests/sim/founding -run TestMutations -mutations -count=1 -timeout 60m
 
 # These tests use real time, or need both cores at once.
 mutations-timed: need-go

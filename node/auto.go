@@ -18,7 +18,6 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/node/cluster/boot"
-	"concordat/node/cluster/recovery/election"
 	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/cluster/transfer"
 	"concordat/node/host/outputs"
@@ -72,7 +71,7 @@ func (a *autoStarter) prepareBoot() error {
 		Verifier: a.peerVerifiers, ElectionTimeout: c.Consensus.ElectionTimeout.Duration,
 		Now: a.opts.Now, Log: a.opts.Log,
 	})
-	a.server.SetNotice(election.NoticePath, a.recovery.Notice)
+	a.server.SetNotice(lineage.NoticePath, a.recovery.Notice)
 	a.server.SetNotice(boot.Path, a.encodeBootAnswer)
 	self := boot.Self{Answer: boot.Answer{Phase: boot.Waiting}, MayFound: a.mayFound()}
 	if boot.Decide(&boot.View{Self: self}).Action != boot.Found {
@@ -179,17 +178,29 @@ func (n *Node) encodeBootAnswer() []byte {
 	return text
 }
 
-// bootEndpoints returns GET /node/boot, for a node with command.type Auto.
+// bootEndpoints returns GET /node/boot, for a node with command.type Auto or one that recovers
+// without members.
 func (n *Node) bootEndpoints() []frontend.Endpoint {
-	if !n.opts.isAuto() {
+	if !n.opts.isAuto() && n.opts.Config.Election() == nil {
 		return nil
 	}
 	return []frontend.Endpoint{{
 		Verb: http.MethodGet, Path: "/boot", Hidden: true, Forwarding: frontend.ForwardNever,
-		Mode: frontend.NoTx, Handler: func(c *frontend.Context) error {
-			return c.Raw(http.StatusOK, "application/json", n.encodeBootAnswer())
-		},
+		Mode: frontend.NoTx, Handler: n.serveBootAnswer,
 	}}
+}
+
+func (n *Node) serveBootAnswer(c *frontend.Context) error {
+	if n.opts.isAuto() {
+		return c.Raw(http.StatusOK, "application/json", n.encodeBootAnswer())
+	}
+	answer, ok := n.recovery.BootAnswer()
+	if !ok {
+		return frontend.Errorf(http.StatusNotFound, frontend.CodeResourceNotFound,
+			"This node takes part in no election now.")
+	}
+	text, _ := json.Marshal(answer) // texts and numbers cannot fail
+	return c.Raw(http.StatusOK, "application/json", text)
 }
 
 // reportRemoval ends a node that lost its seat while it took no part.

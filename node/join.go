@@ -10,7 +10,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/cluster/join"
 	"concordat/node/cluster/membership"
-	"concordat/node/cluster/recovery/election"
+	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/cluster/transfer"
 	"concordat/node/serve/endpoints/operator"
 	"concordat/node/storage/snapshots"
@@ -38,9 +38,6 @@ func (j *joinStarter) prepareJoin() error {
 			j.opts.Config.Command.ServiceCert, err)
 	}
 	j.serviceCert.Store(j.given[0])
-	if j.opts.Config.ServiceDataFile != "" {
-		j.opts.Log.Warn("service_data_json_file has no effect on a node that joins")
-	}
 	// before the members are asked to trust a node that cannot start
 	if err := j.openState(); err != nil {
 		return err
@@ -74,7 +71,7 @@ func (j *joinStarter) encodeJoinRequest(startup *ledger.Seqno) ([]byte, error) {
 // startJoin starts joining in the background. Meanwhile the node serves what needs no ledger.
 func (j *joinStarter) startJoin() error {
 	j.stage.Store(operator.Pending)
-	j.server.SetNotice(election.NoticePath, j.recovery.Notice)
+	j.server.SetNotice(lineage.NoticePath, j.recovery.Notice)
 	j.goBackground(func(ctx context.Context) {
 		if err := j.runJoin(ctx); err != nil && ctx.Err() == nil {
 			j.reportFatal(err)

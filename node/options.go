@@ -179,7 +179,6 @@ func (o *Options) readMembers() ([]governance.FoundingMember, error) {
 			if err != nil {
 				return nil, err
 			}
-			// As in CCF, the role of a member without an encryption key is ignored.
 			f.EncryptionKey, f.Role = string(key), tables.RecoveryRole(m.RecoveryRole)
 		}
 		if f.Data, err = o.configDir().ReadJSON(what+".data_json_file", m.Data); err != nil {
@@ -241,7 +240,7 @@ func (o *Options) validateStart() error {
 		}
 	}
 	if o.Sealer == nil && o.usesSealing() {
-		return errors.New("output_files.sealed_ledger_secret_location, command.recover.previous_sealed_ledger_secret_location: this platform cannot seal: leave them out and recover with the members' shares, or name attestation.virtual_sealing_key_file on the virtual platform")
+		return errors.New("output_files.sealed_ledger_secret_location, command.recover.previous_sealed_ledger_secret_location, sealing_recovery: this platform cannot seal: leave them out and recover with the members' shares, or name attestation.virtual_sealing_key_file on the virtual platform")
 	}
 	return nil
 }

@@ -9,8 +9,9 @@ import (
 	"concordat/consensus"
 	"concordat/governance/tables"
 	"concordat/ledger/keys"
+	"concordat/node/cluster/boot"
 	"concordat/node/cluster/recovery"
-	"concordat/node/cluster/recovery/election"
+	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/serve/endpoints/operator"
 )
 
@@ -51,7 +52,7 @@ func (r *recoveryStarter) prepareRecovery() error {
 	if err != nil {
 		return fmt.Errorf("%s: %s: %w: name the certificate of the service whose ledger is recovered", what, c.PreviousIdentity, err)
 	}
-	alone, err := r.selfHealingConfig()
+	unattended, err := r.unattendedRules()
 	if err != nil {
 		return err
 	}
@@ -61,7 +62,7 @@ func (r *recoveryStarter) prepareRecovery() error {
 	if err != nil {
 		return err
 	}
-	start.SelfHealing = alone
+	start.Unattended = unattended
 	r.publicRecovery = r.recovery.Begin(start)
 	return r.openState()
 }
@@ -83,22 +84,21 @@ func (r *recoveryStarter) makeSuccessor(previous *x509.Certificate) (s recovery.
 	return s, err
 }
 
-// selfHealingConfig returns how this node may reopen the service without members, nil if it may
-// not.
-func (r *recoveryStarter) selfHealingConfig() (*recovery.SelfHealing, error) {
-	heal := r.opts.Config.Command.Recover.SelfHealing
-	if heal == nil {
+// unattendedRules returns how this node may reopen the service without members, nil if it may not.
+func (r *recoveryStarter) unattendedRules() (*boot.Unattended, error) {
+	e := r.opts.Config.Election()
+	if e == nil {
 		return nil, nil
 	}
 	for _, l := range r.rpc {
-		if slices.Contains(heal.Addresses, l.Published) {
-			return &recovery.SelfHealing{
-				Address: l.Published, Addresses: heal.Addresses, RetryDelay: heal.Retry.Duration,
-				Timeout: heal.Failover.Duration, Minority: heal.Minority,
+		if slices.Contains(e.Own, l.Published) {
+			return &boot.Unattended{
+				Address: l.Published, Addresses: e.Addresses, RetryDelay: e.Retry,
+				Timeout: e.Failover, Minority: e.Minority,
 			}, nil
 		}
 	}
-	return nil, fmt.Errorf("command.recover.self_healing_open.addresses: %v: this node's published address is not among them: add it", heal.Addresses)
+	return nil, fmt.Errorf("%s: %v: this node's published address is not there: name it", e.OwnKey, e.Own)
 }
 
 // recoveryInputs collects what the recovery starts with.
@@ -136,7 +136,7 @@ func (r *recoveryStarter) setCOSEIdentity(issuer, subject string) {
 // ledger.
 func (r *recoveryStarter) startRecovery() error {
 	r.stage.Store(operator.ReadingPublicLedger)
-	r.server.SetNotice(election.NoticePath, r.recovery.Notice)
+	r.server.SetNotice(lineage.NoticePath, r.recovery.Notice)
 	r.goBackground(func(ctx context.Context) {
 		if err := r.recoverPublic(ctx); err != nil && ctx.Err() == nil {
 			r.reportFatal(err)

@@ -13,11 +13,13 @@ import (
 	"concordat/tests/manual"
 )
 
-// ccfSetUp writes a configuration of CCF 5, and defines what the page waits for.
+// ccfSetUp writes a configuration of CCF 5 for a machine without an enclave, and defines what the
+// page waits for.
 const ccfSetUp = `
 cat > ccf/config.json <<'END'
 {
   "enclave": {"file": "/usr/lib/ccf/libjs_generic.snp.so", "platform": "SNP", "type": "Release"},
+  "attestation": {"platform": "Virtual"},
   "network": {
     "node_to_node_interface": {"bind_address": "127.0.0.1:0"},
     "rpc_interfaces": {"main": {"bind_address": "127.0.0.1:8000"}}

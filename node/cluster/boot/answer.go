@@ -7,9 +7,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
+	"strings"
+	"unicode"
 
 	"concordat/ledger"
+	"concordat/node/cluster/recovery/lineage"
 )
 
 // Path is where a node serves its Answer: without TLS until it has a certificate.
@@ -63,7 +67,7 @@ type Answer struct {
 	// WaitingFor says in one sentence why the node is not part of an open service with a primary.
 	WaitingFor string `json:"waiting_for,omitempty"`
 	// Time is its clock, in seconds since 1970. Hears has the ids of the nodes that answered its
-	// last poll. Earlier releases tell neither.
+	// last poll. Only a node with command.type Auto tells them.
 	Time  int64    `json:"time,omitempty"`
 	Hears []string `json:"hears,omitempty"`
 
@@ -96,6 +100,11 @@ type Answer struct {
 	// HasQuorum: its successor has a quorum of seats.
 	HasQuorum bool   `json:"has_quorum"`
 	Offer     *Offer `json:"offer,omitempty"`
+
+	// Only a node that recovers without members tells these. It waits with a Position, although it
+	// has begun a successor, whose key is Service.
+	Ballot Ballot        `json:"ballot,omitzero"`
+	Known  lineage.Known `json:"lineage,omitzero"`
 }
 
 // Unopened is a ledger whose service has yet to open.
@@ -137,10 +146,27 @@ func ParseAnswer(body []byte) (a Answer, err error) {
 	if len(a.Node) > maxNodeID {
 		return Answer{}, errors.New("the answer about a boot has a node id that is too long")
 	}
+	if b := &a.Ballot; a.hasBallot() && !isAddress(b.Address) || !b.isValid() {
+		return Answer{}, errors.New("the answer about a boot names nodes by what is no address")
+	}
+	if len(a.Known.Services) > lineage.Max {
+		return Answer{}, errTooManyServices
+	}
 	return a, nil
 }
 
-// hears reports whether the node reaches another one, or is of a release that does not tell.
+var errTooManyServices = errors.New("the answer names too many services")
+
+// maxAddress bounds an address in an answer, in bytes. Such an address is logged and stored.
+const maxAddress = 300
+
+func isAddress(address string) bool {
+	_, _, err := net.SplitHostPort(address)
+	return err == nil && len(address) <= maxAddress &&
+		!strings.ContainsFunc(address, func(r rune) bool { return !unicode.IsPrint(r) })
+}
+
+// hears reports whether the node reaches another one, or does not tell.
 func (a *Answer) hears(node string) bool { return a.Time == 0 || slices.Contains(a.Hears, node) }
 
 // isRunning reports whether the node takes part in the consensus of a service, or is about to.

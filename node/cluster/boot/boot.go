@@ -47,7 +47,7 @@ type Node interface {
 	// KeepCertificate keeps that file current.
 	NamedCertificates() []*x509.Certificate
 	KeepCertificate(pem string)
-	// ShowServices tells nodes with self_healing_open which services the disk has.
+	// ShowServices tells nodes that recover without members which services the disk has.
 	ShowServices(lineage.Lineage)
 	// JoinService and BeginSuccessor return at once, and go on in the background. BeginSuccessor
 	// returns the id of the new service's key.
@@ -258,8 +258,8 @@ func (b *Boot) observe(ctx context.Context) *View {
 		return a == "" || a == self.Address
 	})
 	b.unresolved = findUnresolved(addresses)
-	for _, r := range pollNodes(ctx, addresses) {
-		// A retired node may run an earlier release, or have been cut off before it learnt of that.
+	for _, r := range pollNodes(ctx, addresses, probeNode) {
+		// A retired node may not tell, or have been cut off before it learnt of that.
 		r.Retired = r.Retired || slices.Contains(b.retired, r.Node)
 		if r.Node != self.Node {
 			v.Add(b.verified(r, self))

@@ -1,8 +1,10 @@
 // Package boot decides what a node with command.type Auto does: found a service, join one, or begin
-// a successor. node/cluster/recovery/DESIGN.md has the protocol.
+// a successor. It also decides which node reopens a service without members.
+// node/cluster/recovery/DESIGN.md has the protocol.
 //
 // Decide is a pure function. A Boot reads the disk, polls the other seats, verifies what they
-// offer, and calls Decide until the node must restart.
+// offer, and calls Decide until the node must restart. A Voter does that for a node that recovers
+// without members.
 //
 // Goroutines: one for each address during a poll.
 package boot
@@ -25,6 +27,7 @@ const (
 	Recover    Action = "recover" // without the other seats, as command.type Recover does
 	Join       Action = "join"
 	Begin      Action = "begin a successor"
+	Reopen     Action = "reopen" // its successor, without members
 	Stay       Action = "stay"
 	GiveUp     Action = "give up" // and boot again, with new keys
 	Wait       Action = "wait"
@@ -39,6 +42,8 @@ type Decision struct {
 	Reason string
 	// Refusal is what the next node of the process remembers, if this one gives up.
 	Refusal Refusal
+	// Pledge is what a node that recovers without members stores before it acts.
+	Pledge Pledge
 }
 
 const (
@@ -56,6 +61,9 @@ const (
 
 // Decide returns what a node does next.
 func Decide(v *View) Decision {
+	if v.Unattended != nil {
+		return v.decideUnattended()
+	}
 	switch v.Self.Phase {
 	case Reading:
 		return decide(Wait, "it reads its ledger")
@@ -251,18 +259,21 @@ func (v *View) hasStandingSuccessor(s *Seen) bool {
 }
 
 func (v *View) isBetterCandidate(s *Seen) bool {
-	own := &v.Self
+	own := v.Self.asSeen()
+	// The target may be another name of a seat.
+	return s.Phase == Waiting && s.Position.isComparable(own.Position) && s.isBetterThan(&own) &&
+		(s.Position != own.Position || v.isSeat(s.Address))
+}
+
+// isBetterThan orders the nodes that could continue a service, in the same way on all of them.
+func (s *Seen) isBetterThan(o *Seen) bool {
 	switch {
-	case s.Phase != Waiting || !s.Position.isComparable(own.Position):
-		return false
-	case s.Position != own.Position:
-		return s.Position.After(own.Position)
-	case !v.isSeat(s.Address): // the target may be another name of a seat
-		return false
-	case s.Sealed != own.Sealed:
+	case s.Position.After(o.Position) || o.Position.After(s.Position):
+		return s.Position.After(o.Position)
+	case s.Sealed != o.Sealed:
 		return s.Sealed
 	}
-	return s.Address < own.Address
+	return s.Address < o.Address
 }
 
 func (v *View) isSeat(address string) bool {

@@ -236,7 +236,9 @@ func TestDecide(t *testing.T) {
 			elapsed.NoPrimary = 0
 		}
 		c.self.Time = noon
-		got := Decide(&View{c.self, c.seen, elapsed, time.Second})
+		got := Decide(&View{
+			Self: c.self, Seen: c.seen, Elapsed: elapsed, ElectionTimeout: time.Second,
+		})
 		fixture.Equal(t, got.Action, c.want, c.name, got.Reason)
 		if c.says != "" {
 			fixture.Contains(t, c.name+": "+got.Reason, c.says)

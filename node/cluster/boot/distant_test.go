@@ -32,7 +32,7 @@ func TestADistantNodeIsHeard(t *testing.T) {
 	silent := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
 	defer silent.Close()
 	addresses := []string{server.Listener.Addr().String(), silent.Addr().String()}
-	fixture.Equal(t, len(pollNodes(t.Context(), addresses)), 1, "nodes")
+	fixture.Equal(t, len(pollNodes(t.Context(), addresses, probeNode)), 1, "nodes")
 }
 
 // An outage is no time without a primary, also if the first answer after it knows of none.

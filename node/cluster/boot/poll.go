@@ -3,6 +3,7 @@
 package boot
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/json"
@@ -30,14 +31,15 @@ type response struct {
 }
 
 // pollNodes asks all addresses at the same time, and returns the answers in their order.
-func pollNodes(ctx context.Context, addresses []string) []*response {
+func pollNodes(ctx context.Context, addresses []string,
+	ask func(context.Context, string) (*response, error)) []*response {
 	responses := make([]*response, len(addresses))
 	var all sync.WaitGroup
 	for i, address := range addresses {
 		all.Go(func() {
 			ctx, timer := silence.WithTimeout(ctx, pollTimeout)
 			defer timer.Stop()
-			if r, err := probeNode(ctx, address); err == nil {
+			if r, err := ask(ctx, address); err == nil {
 				responses[i] = r
 			}
 		})
@@ -77,6 +79,53 @@ func probeNetwork(ctx context.Context, address string) (*response, error) {
 		r.Service, r.ServiceCert = lineage.KeyOf(network.Cert), network.Cert
 	}
 	return r, nil
+}
+
+// ProbeUnattended asks a node for a recovery without members. Of a node without a ballot, only the
+// services in its files count.
+func ProbeUnattended(ctx context.Context, address string) (Answer, error) {
+	if got, err := probe.Get(ctx, address, Path); err == nil {
+		if a, err := ParseAnswer(got.Body); err == nil && a.hasBallot() {
+			return a, nil
+		}
+	}
+	got, err := probe.GetOrNotice(ctx, address, nodeapi.NetworkPath, lineage.NoticePath)
+	if errors.Is(err, probe.ErrNotServed) { // it has no ledger, and a self-signed certificate
+		got, err = probe.Get(ctx, address, "/node/state?lineage=true")
+	}
+	if err != nil {
+		return Answer{}, err
+	}
+	return parseLineage(got.Body)
+}
+
+// parseLineage makes the answer of a node without a ballot. It is Joining until it has a ledger.
+func parseLineage(body []byte) (Answer, error) {
+	var r struct {
+		nodeapi.Network
+		Known *lineage.Known `json:"lineage"`
+	}
+	if err := json.Unmarshal(body, &r); err != nil {
+		return Answer{}, err
+	}
+	known, phase := *cmp.Or(r.Known, &lineage.Known{}), statusPhases[r.Status]
+	switch {
+	case len(known.Services) > lineage.Max:
+		return Answer{}, errTooManyServices
+	case r.Status == "" && r.Known != nil:
+		return Answer{Phase: Joining, Known: known}, nil
+	case phase == "" || phase == Founded:
+		return Answer{}, errors.New("the node neither has nor wants a service that was open")
+	}
+	// The number of recoveries includes one that is under way.
+	key, services := lineage.KeyOf(r.Cert), known.Services
+	if phase == Open {
+		services = services.With(lineage.Service{Generation: r.Recoveries, Key: key})
+	} else if r.Recoveries > 0 &&
+		(len(services) == 0 || services.Newest().Generation < r.Recoveries-1) {
+		services = services.With(lineage.Service{Generation: r.Recoveries - 1})
+	}
+	return Answer{Phase: phase, Service: key, Known: lineage.Known{Services: services}}, nil
 }
 
 // findUnresolved says why the first address whose name has no answer cannot be polled.

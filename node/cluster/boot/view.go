@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"concordat/governance/tables"
+	"concordat/node/cluster/recovery/lineage"
 )
 
 // Seat is a seat of the ledger here, or of the node's service.
@@ -25,6 +26,8 @@ type Self struct {
 	// Ledger is the newest service that its disk shows, also if that cannot be replayed. It is zero
 	// without a ledger.
 	Ledger Position
+	// Lineage has the services of its ledger, if it recovers without members.
+	Lineage lineage.Lineage
 	// ReadTime is how long it took to read the disk.
 	ReadTime time.Duration
 	// Obstacle says in one sentence why a waiting node has no Position.
@@ -55,6 +58,8 @@ type Self struct {
 	// Refusal is why the last attempt of this process to join ended.
 	Refusal Refusal
 }
+
+func (s *Self) asSeen() Seen { return Seen{Address: s.Address, Answer: s.Answer} }
 
 // isBeginning reports whether the node still reads the ledger for its own successor.
 func (s *Self) isBeginning() bool { return s.Phase == Successor && len(s.Seats) == 0 }
@@ -97,6 +102,10 @@ type View struct {
 	Seen            []Seen
 	Elapsed         Elapsed
 	ElectionTimeout time.Duration
+	// Unattended is nil unless the node recovers without members. Elapsed.Boot and Polls then count
+	// from the beginning of its phase.
+	Unattended *Unattended
+	Polls      int
 }
 
 // Timers measures Elapsed for one node, from its keys to its next restart. The zero value is ready.
@@ -239,7 +248,7 @@ func countVoting(seats []Seat) (n int) {
 func (v *View) wouldJoin(s *Seen) bool {
 	own := v.Self.Position
 	return s.Phase == Waiting && s.Floor.isComparable(own) && !s.Floor.After(own) &&
-		!v.hasOtherClock(s)
+		!v.hasOtherClock(s) && !s.hasBallot()
 }
 
 // canGatherQuorum reports whether a quorum would join this node, and one of them reaches it. The

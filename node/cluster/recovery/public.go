@@ -23,6 +23,7 @@ import (
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
 	"concordat/node/attest"
+	"concordat/node/cluster/boot"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/cluster/recovery/public"
@@ -44,8 +45,8 @@ type Inputs struct {
 	NoSync   bool
 	// Snapshots are the folders of snapshots.
 	Snapshots []string
-	// SelfHealing is nil if only members may reopen the service.
-	SelfHealing *SelfHealing
+	// Unattended is nil if only members may reopen the service.
+	Unattended *boot.Unattended
 	// InheritsSeats is for a successor that a boot begins. It adds no Trust, and starts from
 	// StartSnapshot, or from the first entry if that is "".
 	InheritsSeats bool
@@ -75,6 +76,8 @@ type PublicRecovery struct {
 	// services are those of the ledger that is recovered. leftovers is what the other files show.
 	services  lineage.Lineage
 	leftovers *lineage.Leftovers
+	// hasSealed is boot.Candidacy.Sealed.
+	hasSealed bool
 }
 
 // Begin makes this node the one that begins the recovery. It must be called first.

@@ -21,9 +21,10 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/node/attest"
+	"concordat/node/cluster/boot"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
-	"concordat/node/cluster/recovery/election"
+	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/storage/snapshots"
 )
 
@@ -116,12 +117,12 @@ type Recovery struct {
 	startSnapshot atomic.Pointer[snapshots.Loaded]
 	// origin is what this node knows about the code that began the recovery.
 	origin atomic.Int32
-	// selfHealingVote is set when this node reopens the service without members. ballot is what
-	// other nodes see of its vote on which node does that.
-	selfHealingVote atomic.Pointer[election.Vote]
-	ballot          atomic.Pointer[election.Ballot]
+	// elected is set when this node reopens the service without members. answer is what other nodes
+	// see of its part in their election.
+	elected atomic.Pointer[boot.Voter]
+	answer  atomic.Pointer[boot.Answer]
 	// advertised is what other nodes see of the services in this node's files.
-	advertised atomic.Pointer[election.Known]
+	advertised atomic.Pointer[lineage.Known]
 	approvals  approvalState
 	// done is the last seqno that was read so far, and target the last one to read.
 	target, done atomic.Uint64
@@ -228,15 +229,6 @@ func (r *Recovery) RecoveryProgress() (done, target ledger.Seqno) {
 func (r *Recovery) setProgress(done, target ledger.Seqno) {
 	r.done.Store(done)
 	r.target.Store(target)
-}
-
-// HealingBallot returns what others see of this node's vote on which node reopens the service
-// without members. It returns nil if there is no such vote.
-func (r *Recovery) HealingBallot() *election.Ballot {
-	if !r.InProgress() {
-		return nil // the service is open
-	}
-	return r.ballot.Load()
 }
 
 // readServiceInfo returns the row about the service in the newest state.

@@ -10,7 +10,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
-	"concordat/node/cluster/recovery/election"
+	"concordat/node/cluster/boot"
 	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/storage/snapshots"
 )
@@ -20,17 +20,17 @@ import (
 func (r *Recovery) PublishLineage(named *x509.Certificate, dir string,
 	archives []string) (l lineage.Lineage) {
 	key := keys.CertKeyID(named)
-	r.advertised.Store(&election.Known{Named: key})
+	r.advertised.Store(&lineage.Known{Named: key})
 	if d, err := openLedger(dir, archives); err == nil { // else joining or recovering reports it
 		l = lineage.ReadLedger(d)
 	}
-	r.advertised.Store(&election.Known{Named: key, Services: l.Abridged()})
+	r.advertised.Store(&lineage.Known{Named: key, Services: l.Abridged()})
 	return l
 }
 
 // PublishServices does the same for a node that is told no service, and has read its files.
 func (r *Recovery) PublishServices(l lineage.Lineage) {
-	r.advertised.Store(&election.Known{Services: l.Abridged()})
+	r.advertised.Store(&lineage.Known{Services: l.Abridged()})
 }
 
 func openLedger(dir string, archives []string) (*chunk.Dir, error) {
@@ -39,7 +39,7 @@ func openLedger(dir string, archives []string) (*chunk.Dir, error) {
 
 // Lineage returns what other nodes see of the services in this node's files. It returns nil once
 // the service is open, which says more.
-func (r *Recovery) Lineage() *election.Known {
+func (r *Recovery) Lineage() *lineage.Known {
 	if r.Open() {
 		return nil
 	}
@@ -54,11 +54,12 @@ func (r *Recovery) Notice() []byte {
 
 // completeLineage completes the lineage from the ledger that was read, and looks for a later
 // service in this node's other files. It must be done before the node shows a ledger: see
-// election.Veto.
+// boot.Veto.
 func (b *PublicRecovery) completeLineage(ctx context.Context) error {
 	tx := b.state.Begin()
 	row, _, err := tables.Service.Get(tx)
 	unattended := recoverytx.CheckUnattendedAllowed(tx) == nil
+	b.hasSealed = b.Unattended != nil && b.Sealed != nil && b.Sealed.HasNewest(tx)
 	tx.Release()
 	if err != nil {
 		return err
@@ -71,13 +72,11 @@ func (b *PublicRecovery) completeLineage(ctx context.Context) error {
 	}
 	b.leftovers.Add(b.services.Newest(), b.Dir) // a later one may have had no signature here yet
 	b.services = b.services.With(lineage.FromRow(&row))
-	published := b.services
-	if b.leftovers.Supersedes(published) {
-		published = published.With(b.leftovers.Newest)
+	if b.leftovers.Supersedes(b.services) {
 		b.Log.Warn("recovery: a later service was opened, and this recovery lacks it: stop this node, and recover from a ledger of that service",
 			"shown_by", b.leftovers.File, "recovery_count", b.leftovers.Newest.Generation)
 	}
-	b.advertised.Store(&election.Known{Services: published.Abridged()})
+	b.advertised.Store(&lineage.Known{Services: b.leftovers.Extend(b.services).Abridged()})
 	return nil
 }
 
@@ -108,9 +107,9 @@ func (b *PublicRecovery) readLeftovers(ctx context.Context) error {
 // awaitPeerVetoes delays the end of a node that cannot recover its ledger, while other nodes could
 // reopen an older service because it is silent.
 func (b *PublicRecovery) awaitPeerVetoes(ctx context.Context, why error) {
-	if b.SelfHealing == nil || b.services.Newest().Generation == 0 || ctx.Err() != nil {
+	if b.Unattended == nil || b.services.Newest().Generation == 0 || ctx.Err() != nil {
 		return
 	}
 	b.Log.Error("recovery: this node cannot recover its ledger; it ends once the other nodes know of its service, so that they reopen no older one", "err", why)
-	b.newPoller().AwaitVetoes(ctx)
+	b.Unattended.NewVoter(boot.Candidacy{Services: b.services}).AwaitVetoes(ctx)
 }

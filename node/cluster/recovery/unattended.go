@@ -3,7 +3,6 @@ package recovery
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -11,24 +10,14 @@ import (
 	"concordat/governance/recoverytx"
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/keys"
-	"concordat/node/cluster/recovery/election"
+	"concordat/node/cluster/boot"
 	"concordat/node/cluster/recovery/lineage"
 )
-
-// SelfHealing has the settings for nodes that reopen the service without members. The members must
-// have allowed that.
-type SelfHealing struct {
-	Address             string        // of this node, as Addresses has it
-	Addresses           []string      // of all nodes that recover
-	RetryDelay, Timeout time.Duration // see election.Vote
-	Minority            bool
-}
 
 // Reopen ends a recovery without members: of the nodes that recover the service, the one with the
 // longest ledger opens it. If anything speaks against that, the members decide.
 func (b *PublicRecovery) Reopen(ctx context.Context, last ledger.TxID) error {
-	if b.SelfHealing == nil {
+	if b.Unattended == nil {
 		return nil
 	}
 	if b.snapshotOnly {
@@ -40,84 +29,76 @@ func (b *PublicRecovery) Reopen(ctx context.Context, last ledger.TxID) error {
 	if err != nil {
 		return b.leaveToMembers(err)
 	}
-	vote, err := b.newElection(last)
-	if err != nil {
-		return b.leaveToMembers(err)
+	voter, err := b.newVoter(last)
+	if err == nil {
+		err = voter.Elect(ctx)
 	}
-	chosen, err := vote.Run(ctx)
-	switch {
-	case ctx.Err() != nil:
-		return ctx.Err()
+	switch _, isOutvoted := errors.AsType[*boot.OutvotedError](err); {
+	case isOutvoted || ctx.Err() != nil:
+		return err
 	case err != nil:
 		return b.leaveToMembers(err)
-	case chosen.Address != vote.Self.Address:
-		return otherElectedError(chosen)
 	}
 	b.Log.Info("recovery: this node goes on with the service, without members")
-	return b.openUnattended(ctx, vote)
+	return b.openUnattended(ctx, voter)
 }
 
-// newElection returns this node's part in the election of the node that goes on. It has the vote
-// and the veto from before a restart.
-func (b *PublicRecovery) newElection(last ledger.TxID) (*election.Vote, error) {
-	a, dir := b.SelfHealing, b.Dir
-	v := b.newPoller()
-	self := &v.Self
-	self.Service, self.Created = keys.CertKeyID(b.Previous), recoverytx.FirstTxIDAfter(last)
-	self.Key = lineage.KeyOf(b.ServiceCert)
-	self.Nodes, self.Members, self.Late = len(v.Others)+1, b.oldNodeCount,
-		election.IsLate(a.Addresses, self.Address, b.oldRPCAddresses)
-	record, err := election.ReadRecord(dir, self.Service)
-	self.Restore(record, b.leftovers)
-	v.Save = func(r election.Record) error { return r.Write(dir) }
-	v.Publish = func(published election.Ballot) { b.ballot.Store(&published) }
-	v.Over = func() bool {
-		s, err := b.readServiceInfo()
-		return err != nil || s.Status != tables.ServiceRecovering
+// newVoter returns this node's part in the election, with its pledge from before a restart.
+func (b *PublicRecovery) newVoter(last ledger.TxID) (*boot.Voter, error) {
+	service := b.services.Newest().Key
+	pledge, err := boot.ReadPledge(b.Dir, service)
+	if err != nil {
+		return nil, err
 	}
-	return v, err
+	v := b.Unattended.NewVoter(boot.Candidacy{
+		Node: b.NodeID, Successor: lineage.KeyOf(b.ServiceCert), Services: b.services, Last: last,
+		Leftovers: *b.leftovers, Trusted: b.oldNodeCount, Published: b.oldRPCAddresses,
+		Sealed: b.hasSealed, Pledge: pledge,
+	})
+	v.Store = func(p boot.Pledge) error { return p.Write(b.Dir, service) }
+	v.Publish = func(a boot.Answer) { b.answer.Store(&a) }
+	v.IsOver, v.Log = b.hasBegunToOpen, b.Log
+	return v, nil
 }
 
-// newPoller returns as much of a Vote as it takes to poll the other nodes.
-func (b *PublicRecovery) newPoller() *election.Vote {
-	a := b.SelfHealing
-	return &election.Vote{
-		Self:   election.Candidate{Address: a.Address, Known: election.Known{Services: b.services}},
-		Others: election.OtherAddresses(a.Addresses, a.Address), RetryDelay: a.RetryDelay,
-		Timeout:  a.Timeout,
-		Minority: a.Minority, Probe: election.ProbeHTTP, Log: b.Log,
+func (r *Recovery) hasBegunToOpen() bool {
+	s, err := r.readServiceInfo()
+	return err != nil || s.Status != tables.ServiceRecovering
+}
+
+// BootAnswer returns what others see of this node's part in the election of a node that reopens the
+// service without members. ok is false before that election, and once the node has all its state.
+func (r *Recovery) BootAnswer() (a boot.Answer, ok bool) {
+	published := r.answer.Load()
+	if published == nil || !r.InProgress() {
+		return a, false
 	}
-}
-
-func otherElectedError(chosen election.Candidate) error {
-	return fmt.Errorf("recovery: %s goes on with the service, whose ledger reaches up to %d there: start this node again with command Join and that node's service certificate", chosen.Address, chosen.Created.Seqno-1)
+	if a = *published; r.hasBegunToOpen() {
+		a.Phase = boot.Unsealing
+	}
+	return a, true
 }
 
 // checkSoleOpener returns an error if another node also reopened the service alone at the same
 // moment, and continues it.
 func (r *Recovery) checkSoleOpener(ctx context.Context) error {
-	vote := r.selfHealingVote.Load()
-	if vote == nil {
-		return nil
+	if voter := r.elected.Load(); voter != nil {
+		return voter.Confirm(ctx)
 	}
-	chosen, err := vote.CheckSole(ctx)
-	if err == nil && chosen.Address != vote.Self.Address {
-		err = otherElectedError(chosen)
-	}
-	return err
+	return nil
 }
 
 // openUnattended opens the service as soon as this node is the primary, unless members open it
 // first.
-func (b *PublicRecovery) openUnattended(ctx context.Context, vote *election.Vote) error {
+func (b *PublicRecovery) openUnattended(ctx context.Context, voter *boot.Voter) error {
 	tick := time.NewTicker(openRetryInterval)
 	defer tick.Stop()
 	for logged := false; !b.Open(); {
 		if b.Ledger().CanReplicate() {
-			if err := b.tryOpenUnattended(ctx, vote); !isTransient(err) {
+			if err := b.tryOpenUnattended(ctx, voter); !isTransient(err) {
 				return err
 			}
-			b.selfHealingVote.Store(nil) // the transaction failed
+			b.elected.Store(nil) // the transaction failed
 		} else if !logged {
 			logged = true
 			b.Log.Warn("recovery: another node leads now; this one opens the service when it leads again, or members do it before")
@@ -131,13 +112,13 @@ func (b *PublicRecovery) openUnattended(ctx context.Context, vote *election.Vote
 	return nil
 }
 
-func (b *PublicRecovery) tryOpenUnattended(ctx context.Context, vote *election.Vote) error {
+func (b *PublicRecovery) tryOpenUnattended(ctx context.Context, voter *boot.Voter) error {
 	tx := b.Ledger().Begin()
 	if err := recoverytx.Reopen(tx, b.unsealLocally); err != nil {
 		tx.Release()
 		return b.leaveToMembers(err)
 	}
-	b.selfHealingVote.Store(vote) // before the transaction can have an effect, see checkSoleOpener
+	b.elected.Store(voter) // before the transaction can have an effect, see checkSoleOpener
 	id, err := b.Ledger().Submit(tx, consensus.SubmitOptions{})
 	if err != nil {
 		return err
@@ -155,13 +136,13 @@ func isTransient(err error) bool {
 
 func (b *PublicRecovery) leaveToMembers(why error) error {
 	// not open yet
-	if !errors.Is(why, recoverytx.ErrNotWaiting) && !errors.Is(why, election.ErrOver) {
+	if !errors.Is(why, recoverytx.ErrNotWaiting) && !errors.Is(why, boot.ErrOver) {
 		b.Log.Warn("recovery: this node does not open the service alone: members do", "err", why)
-		if published := b.ballot.Load(); published != nil {
+		if published := b.answer.Load(); published != nil {
 			published := *published
-			published.Waiting =
+			published.WaitingFor =
 				"this node cannot open the service alone, for the reason in its log: members do"
-			b.ballot.Store(&published)
+			b.answer.Store(&published)
 		}
 	}
 	return nil

@@ -15,10 +15,13 @@ func (n *Node) validateAuto() error {
 	if err := n.validateSeat(); err != nil {
 		return err
 	}
+	const noElection = ": with command.type Auto, followers or members open a recovered service: leave the section out"
 	if c.Recover.SelfHealing != nil {
-		return errors.New("command.recover.self_healing_open: with command.type Auto, followers or members open a recovered service: leave the section out")
+		return errors.New(selfHealingKey + noElection)
+	} else if n.Sealing.protocol() != nil {
+		return errors.New(protocolKey + noElection)
 	}
-	errs := []error{c.Recover.validateCertDays()}
+	errs := []error{c.Recover.validateSuccessor()}
 	if c.Join.Target == "" {
 		errs = append(errs, c.Join.validateRetry())
 	} else {

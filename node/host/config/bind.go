@@ -10,14 +10,11 @@ import (
 	"strings"
 )
 
-// structBinder puts a decoded document into Go values and notes unknown and idle keys.
+// structBinder puts a decoded document into Go values and notes the keys that it has.
 type structBinder struct {
-	idle    []IgnoredKey
+	given   []givenKey
 	unknown []string // errors about unknown keys
 }
-
-// IgnoredKey is a key that is present but has no effect.
-type IgnoredKey struct{ Key, Why string }
 
 // keyTag is a field's `key:"name,option,..."`.
 type keyTag struct {
@@ -25,6 +22,9 @@ type keyTag struct {
 	required, idle, nullable bool
 	path                     bool // it names a file or folder: see Folder.Confine
 	oneOf                    []string
+	// The key has an effect only with these values of command.type, and on these platforms. Nil
+	// means all.
+	commands, platforms []string
 }
 
 func parseTag(text string) keyTag {
@@ -45,6 +45,16 @@ func parseTag(text string) keyTag {
 		}
 	}
 	return t
+}
+
+func splitWords(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return r == '|' })
+}
+
+func isEmptyValue(doc any) bool {
+	list, isList := doc.([]any)
+	object, isObject := doc.(map[string]any)
+	return doc == "" || isList && len(list) == 0 || isObject && len(object) == 0
 }
 
 func joinKey(path, key string) string {
@@ -84,7 +94,9 @@ func (b *structBinder) bindObject(path string, doc any, v reflect.Value) error {
 			v.Field(i).Set(reflect.ValueOf(m))
 			continue
 		}
-		t.why = v.Type().Field(i).Tag.Get("why")
+		tag := v.Type().Field(i).Tag
+		t.why = tag.Get("why")
+		t.commands, t.platforms = splitWords(tag.Get("commands")), splitWords(tag.Get("platforms"))
 		t.required = t.required && allKnown
 		if err := b.bindMember(path, t, m, v.Field(i)); err != nil {
 			return err
@@ -108,9 +120,7 @@ func (b *structBinder) bindMember(path string, t keyTag, m map[string]any, v ref
 		}
 		return nil
 	}
-	if t.idle {
-		b.idle = append(b.idle, IgnoredKey{at, t.why})
-	}
+	b.given = append(b.given, givenKey{at, t, isEmptyValue(doc)})
 	if err := b.bindValue(at, doc, v); err != nil {
 		return err
 	}

@@ -1,8 +1,9 @@
 // Package config reads the node's configuration file: CCF 7's JSON, or the same in YAML.
 // CONCORDAT_* variables and --set flags override it.
 //
-// It knows every key of CCF 7's schema, and those of CCF 2 to 6. The log names a key that has no
-// effect here, with the reason in its tag "why". An unknown key is an error that names its path.
+// It knows every key of CCF 7's schema, and those of CCF 2 to 6. Each has its effect, is refused,
+// or is named as without effect: always with the tag "why", and with the tags "commands" and
+// "platforms" on a node of another kind. An unknown key is an error that names its path.
 // Nothing in the file is guessed: the error for a wrong type, size or time names its path. null
 // means the same as leaving a key out.
 package config
@@ -10,41 +11,42 @@ package config
 // Node is the whole file. Members have CCF's names and meaning (its configuration schema). Those
 // marked "Concordat's own" exist only here.
 type Node struct {
-	Network           Network         `key:"network,required"`
-	Command           Command         `key:"command,required"`
-	NodeCertificate   NodeCertificate `key:"node_certificate"`
-	NodeDataFile      string          `key:"node_data_json_file,path"`
-	ServiceDataFile   string          `key:"service_data_json_file,path"`
-	Operator          Operator        `key:"operator"`
-	Attestation       Attestation     `key:"attestation"`
-	Ledger            Ledger          `key:"ledger"`
-	Snapshots         Snapshots       `key:"snapshots"`
-	Models            Models          `key:"models"`
-	Keyring           Keyring         `key:"keyring"`
-	Logging           Logging         `key:"logging"`
-	Consensus         Consensus       `key:"consensus"`
-	LedgerSignatures  Signatures      `key:"ledger_signatures"`
-	JWT               JWT             `key:"jwt"`
-	Output            Output          `key:"output_files,path"`
-	Cleanup           Cleanup         `key:"files_cleanup"`
-	PendingTimeout    Duration        `key:"pending_node_timeout"`
-	TickInterval      Duration        `key:"tick_interval,idle" why:"the node reads the machine's clock"`
-	SlowIO            Duration        `key:"slow_io_logging_threshold,idle" why:"slow disks show in the time to commit"`
-	ClientInterface   string          `key:"node_client_interface,idle" why:"the system chooses the local address of connections to other nodes"`
-	ConnectionTimeout Duration        `key:"client_connection_timeout,idle" why:"connections to other nodes have a limit of their own"`
-	IdleTimeout       *Duration       `key:"idle_connection_timeout,nullable"`
-	WorkerThreads     uint64          `key:"worker_threads,idle" why:"all processors are used"`
-	Memory            Memory          `key:"memory,idle" why:"there are no buffers between a host and an enclave"`
-	IgnoreFirstTerm   bool            `key:"ignore_first_sigterm"`
-	MessageLimit      Size            `key:"node_to_node_message_limit,idle" why:"connections between nodes use TLS"`
-	NodeToNode        any             `key:"node_to_node,idle" why:"messages between nodes have a fixed limit"`
-	HistoricalLimit   Size            `key:"historical_cache_soft_limit"`
-	IdentityHistory   any             `key:"identity_history_fetch,idle" why:"the identities of earlier services are read when somebody asks for them"`
-	Sealing           any             `key:"sealing_recovery,idle" why:"write output_files.sealed_ledger_secret_location, and for a recovery without members command.recover.self_healing_open"`
-	Observability     any             `key:"observability,idle" why:"nothing is sent to a collector; see GET /node/metrics and the log"`
+	Network           Network          `key:"network,required"`
+	Command           Command          `key:"command,required"`
+	NodeCertificate   NodeCertificate  `key:"node_certificate"`
+	NodeDataFile      string           `key:"node_data_json_file,path"`
+	ServiceDataFile   string           `key:"service_data_json_file,path" commands:"Start|Recover|Auto"`
+	Operator          Operator         `key:"operator"`
+	Attestation       Attestation      `key:"attestation"`
+	Ledger            Ledger           `key:"ledger"`
+	Snapshots         Snapshots        `key:"snapshots"`
+	Models            Models           `key:"models"`
+	Keyring           Keyring          `key:"keyring"`
+	Logging           Logging          `key:"logging"`
+	Consensus         Consensus        `key:"consensus"`
+	LedgerSignatures  Signatures       `key:"ledger_signatures"`
+	JWT               JWT              `key:"jwt"`
+	Output            Output           `key:"output_files,path"`
+	Cleanup           Cleanup          `key:"files_cleanup"`
+	PendingTimeout    Duration         `key:"pending_node_timeout"`
+	TickInterval      Duration         `key:"tick_interval,idle" why:"the node reads the machine's clock"`
+	SlowIO            Duration         `key:"slow_io_logging_threshold,idle" why:"slow disks show in the time to commit"`
+	ClientInterface   string           `key:"node_client_interface,idle" why:"the system chooses the local address of connections to other nodes"`
+	ConnectionTimeout Duration         `key:"client_connection_timeout,idle" why:"connections to other nodes have a limit of their own"`
+	IdleTimeout       *Duration        `key:"idle_connection_timeout,nullable"`
+	WorkerThreads     uint64           `key:"worker_threads,idle" why:"all processors are used"`
+	Memory            Memory           `key:"memory,idle" why:"there are no buffers between a host and an enclave"`
+	IgnoreFirstTerm   bool             `key:"ignore_first_sigterm"`
+	MessageLimit      Size             `key:"node_to_node_message_limit,idle" why:"connections between nodes use TLS"`
+	NodeToNode        any              `key:"node_to_node,idle" why:"messages between nodes have a fixed limit"`
+	HistoricalLimit   Size             `key:"historical_cache_soft_limit"`
+	IdentityHistory   any              `key:"identity_history_fetch,idle" why:"the identities of earlier services are read when somebody asks for them"`
+	Sealing           *SealingRecovery `key:"sealing_recovery"`
+	Observability     any              `key:"observability,idle" why:"nothing is sent to a collector; see GET /node/metrics and the log"`
 	// Of CCF 2 to 6.
-	Enclave any               `key:"enclave,idle" why:"this program is the node: leave the section out; an application in C++ has to be written anew"`
-	Set     map[string]string `key:"-"` // overrides in effect, for the log
+	Enclave any `key:"enclave,idle" why:"this program is the node, and an application in C++ has to be written anew; if the section asks for an enclave, the node starts only in one, or with attestation.platform"`
+
+	given []givenKey `key:"-"`
 }
 
 // Network has the addresses on which the node listens.
@@ -129,7 +131,7 @@ type Operator struct {
 type Command struct {
 	Type        string  `key:"type,required,one of:Start|Join|Recover|Auto"`
 	ServiceCert string  `key:"service_certificate_file,path"`
-	Start       Start   `key:"start"`
+	Start       Start   `key:"start" commands:"Start|Auto"`
 	Join        Join    `key:"join"`
 	Recover     Recover `key:"recover"`
 }
@@ -161,7 +163,7 @@ type ServiceConfig struct {
 	ServiceCertDays *uint64 `key:"maximum_service_certificate_validity_days"`
 	Window          *uint64 `key:"recent_cose_proposals_window_size"`
 	Reconfiguration string  `key:"reconfiguration_type"`
-	Consensus       string  `key:"consensus,idle" why:"there is one kind of consensus"`
+	Consensus       string  `key:"consensus,idle,one of:CFT" why:"there is one kind of consensus"`
 	// Concordat's own: deal recovery shares that members can check.
 	VerifiableShares bool `key:"verifiable_shares"`
 }
@@ -174,13 +176,13 @@ type COSE struct {
 
 // Join joins a running service.
 type Join struct {
-	Target         string   `key:"target_rpc_address"`
-	Retry          Duration `key:"retry_timeout"`
-	FollowRedirect bool     `key:"follow_redirect"`
-	FetchSnapshot  bool     `key:"fetch_recent_snapshot"`
-	FetchAttempts  uint64   `key:"fetch_snapshot_max_attempts"`
-	FetchInterval  Duration `key:"fetch_snapshot_retry_interval"`
-	FetchMax       Size     `key:"fetch_snapshot_max_size"`
+	Target         string   `key:"target_rpc_address" commands:"Join|Auto"`
+	Retry          Duration `key:"retry_timeout" commands:"Join|Auto"`
+	FollowRedirect bool     `key:"follow_redirect" commands:"Join|Auto"`
+	FetchSnapshot  bool     `key:"fetch_recent_snapshot" commands:"Join|Auto"`
+	FetchAttempts  uint64   `key:"fetch_snapshot_max_attempts" commands:"Join|Auto"`
+	FetchInterval  Duration `key:"fetch_snapshot_retry_interval" commands:"Join|Auto"`
+	FetchMax       Size     `key:"fetch_snapshot_max_size" commands:"Join|Auto"`
 	Statement      string   `key:"host_data_transparent_statement_path,idle" why:"members list the host data they trust"`
 	// Concordat's own: after starting from a snapshot, also fetch the ledger before it, later.
 	FetchLedger bool `key:"fetch_ledger"`
@@ -188,20 +190,11 @@ type Join struct {
 
 // Recover continues the ledger of a service that is gone.
 type Recover struct {
-	CertDays         uint64       `key:"initial_service_certificate_validity_days"`
-	PreviousIdentity string       `key:"previous_service_identity_file,path"`
-	PreviousSealed   string       `key:"previous_sealed_ledger_secret_location,path"`
-	Constitution     []string     `key:"constitution_files,idle" why:"the ledger has the constitution; members change it with set_constitution"`
-	SelfHealing      *SelfHealing `key:"self_healing_open"`
-}
-
-// SelfHealing lets a node reopen the service without members, if they allowed that.
-type SelfHealing struct {
-	Addresses []string `key:"addresses,required"` // of all nodes that recover, this one included
-	Retry     Duration `key:"retry_timeout"`
-	Failover  Duration `key:"failover_timeout"`
-	// Concordat's own: continue with the nodes that answer, even if they are no majority.
-	Minority bool `key:"without_majority"`
+	CertDays         uint64       `key:"initial_service_certificate_validity_days" commands:"Recover|Auto"`
+	PreviousIdentity string       `key:"previous_service_identity_file,path" commands:"Recover"`
+	PreviousSealed   string       `key:"previous_sealed_ledger_secret_location,path" commands:"Recover|Join"`
+	Constitution     []string     `key:"constitution_files,idle" why:"the ledger has the constitution, and members change it with set_constitution; a node that may recover refuses this key"`
+	SelfHealing      *SelfHealing `key:"self_healing_open" commands:"Recover"`
 }
 
 // NodeCertificate sets the content of the node's certificate. The service uses its curve too.
@@ -214,26 +207,26 @@ type NodeCertificate struct {
 
 // Attestation names the platform of the node, and the sources of its evidence.
 type Attestation struct {
-	PolicyFile       string              `key:"snp_security_policy_file"`
-	UVMFile          string              `key:"snp_uvm_endorsements_file"`
-	EndorsementsFile string              `key:"snp_endorsements_file"`
-	Servers          []EndorsementServer `key:"snp_endorsements_servers"`
+	PolicyFile       string              `key:"snp_security_policy_file" platforms:"SNP"`
+	UVMFile          string              `key:"snp_uvm_endorsements_file" platforms:"SNP"`
+	EndorsementsFile string              `key:"snp_endorsements_file" platforms:"SNP|AzureSNP"`
+	Servers          []EndorsementServer `key:"snp_endorsements_servers" platforms:"SNP|AzureSNP"`
 	Environment      map[string]any      `key:"environment,idle" why:"write snp_security_policy_file, snp_uvm_endorsements_file and snp_endorsements_file instead"`
 	// Concordat's own: the platform. "" means to detect it.
 	Platform string `key:"platform,one of:|Virtual|SGX|SNP|AzureSNP|TDX"`
 	// Concordat's own: accepts an SEV-SNP machine whose measurement is only a cloud's firmware.
-	AllowFirmwareOnly bool `key:"snp_allow_firmware_only"`
+	AllowFirmwareOnly bool `key:"snp_allow_firmware_only" platforms:"SNP"`
 	// Concordat's own: the first rows of the members' table of minimum TCB versions, by CPUID.
-	SNPFloor map[string]string `key:"snp_minimum_tcb_versions"`
+	SNPFloor map[string]string `key:"snp_minimum_tcb_versions" platforms:"SNP|AzureSNP"`
 	// Concordat's own: a server with Intel's collateral, and a folder that keeps all responses
 	// about this machine.
-	PCCS      string `key:"pccs_url"`
-	Directory string `key:"collateral_directory,path"`
+	PCCS      string `key:"pccs_url" platforms:"SGX|TDX"`
+	Directory string `key:"collateral_directory,path" platforms:"SGX|SNP|AzureSNP|TDX"`
 	// Concordat's own: the first rows of the members' table of Intel platforms with flaws, by
 	// status.
-	IntelTCB map[string][]string `key:"intel_tcb_statuses"`
+	IntelTCB map[string][]string `key:"intel_tcb_statuses" commands:"Start|Recover|Auto"`
 	// Concordat's own: the key for sealing on the virtual platform. "" means no sealing.
-	VirtualSealingKey string `key:"virtual_sealing_key_file,path"`
+	VirtualSealingKey string `key:"virtual_sealing_key_file,path" platforms:"Virtual"`
 }
 
 // EndorsementServer has the certificates of AMD's processors.
@@ -335,8 +328,8 @@ type Logging struct {
 	HostLevel string `key:"host_level"`
 }
 
-// NoticeLevel is the value of logging.host_level that leaves out the line for each request. It is
-// no key of its own, because the nodes of earlier releases would refuse a folder with that.
+// NoticeLevel is the value of logging.host_level that leaves out the line for each request. Folders
+// of nodes store it.
 const NoticeLevel = "Notice"
 
 // OmitsRequests reports whether the log has no line for each request.
@@ -348,7 +341,7 @@ type Consensus struct {
 	ElectionTimeout Duration `key:"election_timeout"` // time without a heartbeat before a backup stands for election
 	DrainTimeout    Duration `key:"drain_timeout"`    // how long a stopping node waits for a quorum without it
 	MaxUncommitted  uint64   `key:"max_uncommitted_tx_count"`
-	Type            string   `key:"type,idle" why:"there is one kind of consensus"` // of CCF 2 to 6
+	Type            string   `key:"type,idle,one of:CFT" why:"there is one kind of consensus"` // of CCF 2 to 6
 }
 
 // Signatures bound how long a transaction waits for its signature. Within the bounds, the node
@@ -381,7 +374,7 @@ type Output struct {
 	RPCAddresses string `key:"rpc_addresses_file,path"`
 	Sealed       string `key:"sealed_ledger_secret_location,path"`
 	// Concordat's own: the proposal with which members trust a joining node.
-	Proposal string `key:"join_proposal_file,path"`
+	Proposal string `key:"join_proposal_file,path" commands:"Join|Auto"`
 }
 
 // Memory has the sizes of CCF's ring buffers.

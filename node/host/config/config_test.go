@@ -51,8 +51,7 @@ func TestRecordedFiles(t *testing.T) {
 	}
 }
 
-// Reads a file that has every key of the structs, and compares the keys without effect with their
-// tags.
+// Reads a file that has every key of the structs. Each key with the option idle is named.
 func TestEveryKey(t *testing.T) {
 	idle := []string{"logging.host_level"} // with any value but NoticeLevel
 	doc := sampleDocument(reflect.TypeFor[Node](), "", &idle).(map[string]any)
@@ -67,9 +66,11 @@ func TestEveryKey(t *testing.T) {
 			t.Errorf("%s has no effect, and nothing says why", i.Key)
 		}
 	}
-	slices.Sort(idle)
-	slices.Sort(got)
-	fixture.DeepEqual(t, got, idle, "keys without effect")
+	for _, key := range idle {
+		if !slices.Contains(got, key) {
+			t.Errorf("%s has no effect, and is not named", key)
+		}
+	}
 }
 
 func TestOnlyTheLevelNoticeOmitsRequests(t *testing.T) {

@@ -28,7 +28,7 @@ func TestFilesOfEarlierVersions(t *testing.T) {
 			}},
 		"4, with certificates from an authority": {minimalWith(`"rpc_interfaces":{`,
 			`"acme":{"configurations":{"a":{"directory_url":"https://ca.example.com"}}},"rpc_interfaces":{"web":{"bind_address":"127.0.0.1:0","endorsement":{"authority":"ACME","acme_configuration":"a"}},`),
-			[]string{"network.acme", "network.rpc_interfaces.web.endorsement.acme_configuration"}},
+			[]string{"network.acme", "network.rpc_interfaces.web.endorsement.acme_configuration", "network.rpc_interfaces.web.endorsement.authority"}},
 		"4, in a container group": {`{"enclave":{"file":"app.snp.so","platform":"SNP","type":"Release"},"attestation":{"environment":{"security_policy":"UVM_SECURITY_POLICY"}},` + minimal[1:], []string{"attestation.environment", "enclave"}},
 		"6, a node that joins": {`{"enclave":{"file":"app.virtual.so","platform":"Virtual","type":"Release"},"network":{"node_to_node_interface":{"bind_address":"127.0.0.1:0","published_address":""},
 			"rpc_interfaces":{"main":{"app_protocol":"HTTP2","bind_address":"127.0.0.1:0","endorsement":{"authority":"Node"},"http_configuration":{"initial_window_size":"65536","max_body_size":"1048576","max_frame_size":"16384"}}}},

@@ -21,7 +21,7 @@ var azureFiles = []string{
 // otherTexts are the last parts of the keys whose text names no file.
 var otherTexts = []string{
 	"accepted_endpoints", "address", "addresses", "allowed_origins", "archive_url", "bind_address",
-	"host_level",
+	"host_level", "name",
 	"intel_tcb_statuses", "interface", "issuer", "enabled_operator_features", "pccs_url",
 	"published_address", "reconfiguration_type", "service_subject_name", "subject",
 	"snp_minimum_tcb_versions", "subject_alt_names", "subject_name", "target_rpc_address", "url",

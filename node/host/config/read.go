@@ -57,7 +57,7 @@ func OverridesFromEnv(environ []string) Overrides {
 }
 
 // Read parses a configuration file. Later overrides win. The second result lists the keys that are
-// present but have no effect in this version.
+// present but have no effect on this node.
 func Read(text []byte, overrides ...Overrides) (*Node, []IgnoredKey, error) {
 	if len(text) > maxConfigSize {
 		return nil, nil, fmt.Errorf("the configuration is over %d bytes", maxConfigSize)
@@ -67,13 +67,11 @@ func Read(text []byte, overrides ...Overrides) (*Node, []IgnoredKey, error) {
 		return nil, nil, err
 	}
 	n := Default()
-	n.Set = map[string]string{}
 	for _, o := range overrides {
 		for _, key := range slices.Sorted(maps.Keys(o)) {
 			if err := applyOverride(doc, key, o[key]); err != nil {
 				return nil, nil, err
 			}
-			n.Set[key] = o[key]
 		}
 	}
 	b := &structBinder{}
@@ -84,10 +82,10 @@ func Read(text []byte, overrides ...Overrides) (*Node, []IgnoredKey, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if n.Logging.HostLevel != "" && !n.Logging.OmitsRequests() { // one of CCF's levels
-		b.idle = append(b.idle, IgnoredKey{"logging.host_level", "see the option --log-level"})
-	}
-	return &n, b.idle, n.validate()
+	n.given = b.given
+	n.defaultSealedFolders()
+	ignored := n.listIgnored() // before validate fills in defaults
+	return &n, ignored, n.validate()
 }
 
 // decodeDocument reads JSON if the text looks like it, else YAML.
@@ -113,6 +111,9 @@ func decodeDocument(file []byte) (map[string]any, error) {
 	if err := yaml.Unmarshal(text, &doc); err != nil {
 		return nil, fmt.Errorf("the configuration is neither JSON nor YAML: %w", err)
 	}
+	if hasSecondDocument(text) {
+		return nil, errors.New("the configuration has a second YAML document: remove the line --- before it, or that document")
+	}
 	if doc == nil {
 		return nil, errors.New("the configuration is empty")
 	}
@@ -121,6 +122,17 @@ func decodeDocument(file []byte) (map[string]any, error) {
 		return nil, err
 	}
 	return plain.(map[string]any), nil
+}
+
+// hasSecondDocument reports whether anything but empty documents follows the first one.
+func hasSecondDocument(text []byte) bool {
+	d := yaml.NewDecoder(bytes.NewReader(text))
+	for isFirst := true; ; isFirst = false {
+		var doc any
+		if err := d.Decode(&doc); err != nil || doc != nil && !isFirst {
+			return !errors.Is(err, io.EOF)
+		}
+	}
 }
 
 // yamlToJSONValue converts YAML's values to the types of JSON's decoder, and refuses those that

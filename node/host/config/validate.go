@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -66,7 +67,7 @@ func (n *Node) validate() error {
 	case "Join":
 		return n.Command.Join.validate()
 	case "Recover":
-		return n.Command.Recover.validate(n.Command.ServiceCert)
+		return cmp.Or(n.Command.Recover.validate(n.Command.ServiceCert), n.validateElection())
 	case "Auto":
 		return n.validateAuto()
 	}
@@ -190,47 +191,16 @@ func (r *Recover) validate(newCert string) error {
 	case newCert:
 		return fmt.Errorf("command.recover.previous_service_identity_file: %s is also command.service_certificate_file, where the new service's certificate is written: give them different names", newCert)
 	}
-	if err := r.validateCertDays(); err != nil || r.SelfHealing == nil {
-		return err
-	}
-	if r.PreviousSealed == "" {
-		return errors.New("command.recover.self_healing_open: needs command.recover.previous_sealed_ledger_secret_location: without members only a sealed ledger secret leads to the private ledger")
-	}
-	return r.SelfHealing.validate()
+	return r.validateSuccessor()
 }
 
-func (r *Recover) validateCertDays() error {
+// validateSuccessor checks what a node with command.type Auto needs for a recovery too.
+func (r *Recover) validateSuccessor() error {
+	if len(r.Constitution) > 0 {
+		return errors.New("command.recover.constitution_files: a recovered service keeps the constitution of its ledger: leave the key out, and let members change that with set_constitution")
+	}
 	if r.CertDays == 0 || r.CertDays > maxDays {
 		return fmt.Errorf("command.recover.initial_service_certificate_validity_days: %d: want 1 to %d", r.CertDays, maxDays)
-	}
-	return nil
-}
-
-// Defaults for the timeouts of CCF's self-healing open.
-const (
-	defaultHealingRetry    = 100 * time.Millisecond
-	defaultHealingFailover = 2 * time.Second
-)
-
-func (s *SelfHealing) validate() error {
-	const at = "command.recover.self_healing_open."
-	if s.Retry.Duration == 0 {
-		s.Retry.Duration = defaultHealingRetry
-	}
-	if s.Failover.Duration == 0 {
-		s.Failover.Duration = defaultHealingFailover
-	}
-	if len(s.Addresses) == 0 {
-		return errors.New(at +
-			"addresses: name the RPC addresses of all nodes that recover the service, this one's too")
-	}
-	for i, address := range s.Addresses {
-		if err := validateAddress(fmt.Sprintf("%saddresses[%d]", at, i), address); err != nil {
-			return err
-		}
-	}
-	if s.Retry.Duration < minRetryInterval {
-		return fmt.Errorf("%sretry_timeout: %s: want at least %s (a bare number counts microseconds)", at, s.Retry.Duration, minRetryInterval)
 	}
 	return nil
 }
@@ -275,6 +245,11 @@ func (s *Start) validate() error {
 	}
 	if len(s.Members) == 0 {
 		return errors.New("command.start.members: a service needs at least one member")
+	}
+	for i, m := range s.Members {
+		if m.EncryptionKey == "" && m.RecoveryRole != "" && m.RecoveryRole != "NonParticipant" {
+			return fmt.Errorf("command.start.members[%d].recovery_role: a member without an encryption key gets no recovery share: name encryption_public_key_file, or leave the role out", i)
+		}
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -32,7 +33,7 @@ const (
 func (p *Process) openPlatform(ctx context.Context, c *config.Node,
 	log *slog.Logger) (*platform.Platform, error) {
 	o := c.Attestation
-	tries := defaultTries
+	tries := 0 // the most that any server has
 	var servers []fetch.Server
 	for _, s := range o.Servers {
 		kind := fetch.Azure // as in CCF
@@ -40,7 +41,7 @@ func (p *Process) openPlatform(ctx context.Context, c *config.Node,
 			kind = fetch.Kind(s.Type)
 		}
 		servers = append(servers, fetch.Server{Kind: kind, URL: s.URL})
-		tries = max(tries, int(min(s.Tries, maxTries)))
+		tries = max(tries, int(min(cmp.Or(s.Tries, defaultTries), maxTries)))
 	}
 	path := config.Folder(".").Path // the names as Confine checks them
 	machine, err := platform.Open(ctx, platform.Options{
@@ -48,13 +49,16 @@ func (p *Process) openPlatform(ctx context.Context, c *config.Node,
 		EndorsementsFile: o.EndorsementsFile, AllowFirmwareOnly: o.AllowFirmwareOnly,
 		Servers: servers, PCCS: o.PCCS, VirtualKey: path(o.VirtualSealingKey),
 		Fetch: &fetch.Fetcher{
-			Dir: path(o.Directory), MaxAttempts: tries, BusyTimeout: throttleTimeout,
-			Now: time.Now, Log: log,
+			Dir: path(o.Directory), MaxAttempts: cmp.Or(tries, defaultTries),
+			BusyTimeout: throttleTimeout, Now: time.Now, Log: log,
 		},
 		Devices: p.platformDevices(), Random: rand.Reader, Log: log, Getenv: os.Getenv,
 	})
 	if err != nil {
 		return nil, err
+	}
+	if err := c.CheckEnclave(machine.Kind == platform.Virtual); err != nil {
+		return nil, p.markPermanent(err)
 	}
 	if err := p.checkEngine(machine.Kind, runtime.Form() != runtime.PlainForm); err != nil {
 		return nil, p.markPermanent(err)
@@ -76,6 +80,15 @@ func (p *Process) platformDevices() platform.Devices {
 		return *p.Devices
 	}
 	return platform.LocalDevices()
+}
+
+// detectPlatform returns "" if the machine cannot prove itself, which a start reports.
+func (p *Process) detectPlatform() string {
+	machine := platform.Options{Devices: p.platformDevices()}
+	if kind, err := machine.DetectKind(); err == nil {
+		return string(kind)
+	}
+	return ""
 }
 
 // confineVirtual keeps a virtual node in its folder if the machine can make evidence. The host of a

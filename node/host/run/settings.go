@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -62,7 +63,7 @@ func (p *Process) Load(f Flags) (*Settings, error) {
 	if err != nil {
 		return nil, usageError("--config-timeout: %w", err)
 	}
-	overrides, err := parseOverrides(f.Set)
+	overrides, repeated, err := parseOverrides(f.Set)
 	if err != nil {
 		return nil, err
 	}
@@ -70,6 +71,7 @@ func (p *Process) Load(f Flags) (*Settings, error) {
 	for {
 		c, idle, err := p.readConfig(f.Config, overrides)
 		if err == nil {
+			idle = append(idle, repeated...)
 			return &Settings{Config: c, IgnoredKeys: idle, file: f.Config, level: level}, nil
 		}
 		if time.Now().After(deadline) {
@@ -79,16 +81,23 @@ func (p *Process) Load(f Flags) (*Settings, error) {
 	}
 }
 
-func parseOverrides(pairs []string) (config.Overrides, error) {
-	overrides := config.Overrides{}
+// parseOverrides also returns the pairs that a later one replaces.
+func parseOverrides(pairs []string) (overrides config.Overrides, repeated []config.IgnoredKey,
+	err error) {
+	overrides = config.Overrides{}
 	for _, pair := range pairs {
 		key, value, ok := strings.Cut(pair, "=")
 		if !ok {
-			return nil, usageError("--set %q: want KEY=VALUE", pair)
+			return nil, nil, usageError("--set %q: want KEY=VALUE", pair)
+		}
+		if earlier, isSet := overrides[key]; isSet && earlier != value {
+			repeated = append(repeated, config.IgnoredKey{
+				Key: "the first --set " + key, Why: "the flag is there twice, and the last one counts",
+			})
 		}
 		overrides[key] = value
 	}
-	return overrides, nil
+	return overrides, repeated, nil
 }
 
 func (p *Process) readConfig(name string,
@@ -109,7 +118,8 @@ func (p *Process) readConfig(name string,
 	if _, beginsAbove := trimMountedFolder(c.Command.ServiceCert); beginsAbove {
 		c.TrimFolder(mountedFolder)
 	}
-	return c, append(idle, findDuplicateKeys(text)...), nil
+	idle = slices.Concat(idle, c.IgnoredOnDetected(p.detectPlatform), findDuplicateKeys(text))
+	return c, idle, nil
 }
 
 // checkWorkingFolder refuses a founded node that was not started in the folder above its own.

@@ -23,6 +23,14 @@ func TestDuplicateKeys(t *testing.T) {
 	fixture.SlicesEqual(t, keys, []string{"the first a.b", "the first a"})
 }
 
+func TestARepeatedOverrideIsNamed(t *testing.T) {
+	overrides, repeated, err := parseOverrides([]string{"a=1", "b=1", "b=1", "a=2"})
+	fixture.Check(t, err)
+	fixture.Equal(t, overrides["a"], "2")
+	fixture.Equal(t, len(repeated), 1)
+	fixture.Equal(t, repeated[0].Key, "the first --set a")
+}
+
 func TestAForbiddenPortIsPermanent(t *testing.T) {
 	p := &Process{Getenv: func(string) string { return "manager" }}
 	for errno, want := range map[error]int{syscall.EACCES: exitPermanent, syscall.EADDRINUSE: 1} {

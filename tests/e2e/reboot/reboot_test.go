@@ -12,7 +12,6 @@ import (
 
 	"concordat/ledger/chunk"
 	"concordat/node/cluster/boot"
-	"concordat/node/cluster/recovery/election"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
@@ -48,8 +47,8 @@ func TestThreeMachinesComeBackWithOneConfiguration(t *testing.T) {
 	powerOn(a, c)
 	c.await(boot.Waiting, "it has no ledger")
 	a.await(boot.Waiting, "waits for a quorum of seats")
-	known := fixture.Must(election.ProbeHTTP(t.Context(), a.address))(t).Services
-	fixture.Equal(t, known.Newest().Generation, 1, "the veto of self_healing_open sees its service")
+	known := fixture.Must(boot.ProbeUnattended(t.Context(), a.address))(t).Known.Services
+	fixture.Equal(t, known.Newest().Generation, 1, "a recovery without members sees its service")
 	powerOn(b)
 	a.await(boot.Successor, "concordat recover approve")
 	c.await(boot.Waiting, "it has no ledger")

@@ -11,6 +11,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/snapshot"
+	"concordat/node/cluster/boot"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
@@ -163,7 +164,14 @@ func TestAForgedSnapshotAlone(t *testing.T) {
 // the service until another one answers, which has a longer ledger. The third one comes late and
 // joins.
 func TestAfterAPowerCut(t *testing.T) {
+	for _, key := range []string{"self_healing_open", "sealing_recovery"} {
+		t.Run(key, func(t *testing.T) { recoverAfterAPowerCut(t, key == "sealing_recovery") })
+	}
+}
+
+func recoverAfterAPowerCut(t *testing.T, hasNewKey bool) {
 	s, m := newSealingConsortium(t, 1, "", "")
+	m.hasNewKey = hasNewKey
 	first := openService(s, 3)
 	second, behind := s.Nodes[1], s.Nodes[2]
 	s.Pass(first, unattended)
@@ -179,11 +187,9 @@ func TestAfterAPowerCut(t *testing.T) {
 	m.healing, m.failover, m.own = addresses, "1s", addresses[0]
 	early := s.Recover(behind.Files())
 	early.WaitLog("more than half of the nodes have to answer")
-	var state struct {
-		Healing struct{ Waiting string } `json:"self_healing"`
-	}
-	if err := early.Get("/node/state", &state); err != nil ||
-		!strings.Contains(state.Healing.Waiting, "more than half") {
+	var state boot.Answer
+	if err := early.Get(boot.Path, &state); err != nil ||
+		!strings.Contains(state.WaitingFor, "more than half") {
 		t.Errorf("its state says %+v, %v", state, err)
 	}
 	if status, _ := early.Status(); status != "Recovering" {
@@ -211,4 +217,5 @@ func TestAfterAPowerCut(t *testing.T) {
 	givesWay(s.TryRecover(files))
 	m.own = ""
 	s.CheckLatestValues(s.Add(winner, drill.NodeFiles{}))
+	fixture.Fails(t, winner.Get(boot.Path, &state), "no election", "after the opening")
 }

@@ -34,6 +34,29 @@ type sealingMachine struct {
 	own      string
 	failover string // how long a node waits for the others; "" means a minute
 	minority bool   // then the node continues without them
+	// hasNewKey: the nodes have sealing_recovery, as in a file of CCF 7.
+	hasNewKey bool
+}
+
+// useNewKey replaces the older keys. A node in a new folder still names that of the old secrets.
+func (m *sealingMachine) useNewKey(config, command map[string]any) {
+	location := func(address string) map[string]any {
+		return map[string]any{"name": "node at " + address, "address": address}
+	}
+	section := map[string]any{"location": location(m.own)}
+	if command["self_healing_open"] != nil {
+		var expected []any
+		for _, address := range m.healing {
+			expected = append(expected, location(address))
+		}
+		section["recovery_decision_protocol"] = map[string]any{
+			"expected_locations": expected, "failover_timeout": m.failover,
+			"message_retry_timeout": "50ms",
+		}
+	}
+	config["sealing_recovery"] = section
+	delete(command, "self_healing_open")
+	delete(service.ConfigObject(config, "output_files"), "sealed_ledger_secret_location")
 }
 
 func (m *sealingMachine) adjust(config map[string]any) {
@@ -52,6 +75,9 @@ func (m *sealingMachine) adjust(config map[string]any) {
 			"addresses": m.healing, "failover_timeout": cmp.Or(m.failover, "60s"),
 			"without_majority": m.minority,
 		}
+	}
+	if m.hasNewKey {
+		m.useNewKey(config, command)
 	}
 	if m.own != "" {
 		service.ConfigObject(config, "network")["rpc_interfaces"] =
@@ -273,8 +299,8 @@ func TestUnattendedOpeningWaitsToBePrimary(t *testing.T) {
 	lost := first.Files()
 	lost.Identity = s.Cert
 	m.healing = []string{ports.Address(t), ports.Address(t)}
-	slices.Sort(m.healing) // of equal ledgers, the one at the greater address is elected
-	m.own = m.healing[1]
+	slices.Sort(m.healing) // of equal ledgers, the one at the first address is elected
+	m.own = m.healing[0]
 	n := s.Recover(lost)
 	m.own = ""
 	s.Add(n, drill.NodeFiles{})
@@ -283,7 +309,7 @@ func TestUnattendedOpeningWaitsToBePrimary(t *testing.T) {
 		n.Pause(4 * time.Second)
 	}
 	// The election has no quorum until this node starts, however long the steps above take.
-	m.own = m.healing[0]
+	m.own = m.healing[1]
 	voter := s.TryRecover(lost)
 	n.WaitLog("another node leads now")
 	voter.Kill()

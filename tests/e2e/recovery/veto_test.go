@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"concordat/ledger/chunk"
-	"concordat/node/cluster/recovery/election"
+	"concordat/node/cluster/boot"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/ports"
@@ -44,7 +44,7 @@ func TestAnOlderServiceDoesNotOutvoteANewerOne(t *testing.T) {
 
 	a, b, c := ports.Address(t), ports.Address(t), ports.Address(t)
 	m.healing, m.minority = []string{a, b, c}, true
-	boot := func(address string, files drill.NodeFiles) *drill.Node {
+	start := func(address string, files drill.NodeFiles) *drill.Node {
 		m.own = address
 		return s.TryRecover(files)
 	}
@@ -52,26 +52,26 @@ func TestAnOlderServiceDoesNotOutvoteANewerOne(t *testing.T) {
 		t.Helper()
 		n.WaitLog(why)
 		address := strings.TrimPrefix(fixture.Must(n.URL())(t), "https://")
-		var shown election.Candidate
+		var shown boot.Answer
 		// Until its certificate is endorsed, a node shows only its lineage.
 		service.Wait(t, "the node shows its ballot", func() bool {
-			shown = fixture.Must(election.ProbeHTTP(t.Context(), address))(t)
-			return shown.Key != ""
+			shown = fixture.Must(boot.ProbeUnattended(t.Context(), address))(t)
+			return shown.Ballot.Address != ""
 		})
-		if shown.Open || shown.Choice != "" || shown.Veto.Address == "" {
+		if shown.Phase != boot.Waiting || shown.Ballot.Vote != "" || shown.Ballot.Veto.Address == "" {
 			t.Errorf("it shows %+v:\n%s", shown, n.Log())
 		}
 	}
 	const opened = " showed a service that was opened"
 
 	// a recovers the second service, and is off when b restarts and c starts.
-	na, nb := boot(a, newer), boot(b, older)
+	na, nb := start(a, newer), start(b, older)
 	vetoed(nb, a+opened)
 	na.Kill()
 	nb.Kill()
 	again := nb.Files()
 	again.Identity = older.Identity
-	nb, nc := boot(b, again), boot(c, older)
+	nb, nc := start(b, again), start(c, older)
 	vetoed(nb, a+opened)
 	vetoed(nc, a+opened)
 	cut()
@@ -82,15 +82,15 @@ func TestAnOlderServiceDoesNotOutvoteANewerOne(t *testing.T) {
 		"type": "Join", "service_certificate_file": s.CertFile(),
 		"join": map[string]any{"target_rpc_address": c},
 	}, drill.NodeFiles{})
-	vetoed(boot(b, older), a+" showed a service that may have been opened")
+	vetoed(start(b, older), a+" showed a service that may have been opened")
 	cut()
 
 	// a still has the certificate of the first service in its configuration.
 	newer.Identity = older.Identity
-	na = boot(a, newer)
+	na = start(a, newer)
 	na.WaitLog("it ends once the other nodes know of its service")
-	vetoed(boot(b, older), a+opened)
-	vetoed(boot(c, older), a+opened)
+	vetoed(start(b, older), a+opened)
+	vetoed(start(c, older), a+opened)
 	fixture.Contains(t, na.WaitFailure(), "the ledger is that of another service")
 	cut()
 
@@ -98,7 +98,7 @@ func TestAnOlderServiceDoesNotOutvoteANewerOne(t *testing.T) {
 	// b has only a snapshot of the second.
 	markAsRecovery(t, newer.Ledger, older.Ledger)
 	older.Snapshots, newer.Snapshots = newer.Snapshots, ""
-	na, nb = boot(a, newer), boot(b, older)
+	na, nb = start(a, newer), start(b, older)
 	vetoed(na, a+opened)
 	vetoed(nb, b+opened)
 }

@@ -6,7 +6,7 @@ import "slices"
 type documentedRisk struct{ manual, words string }
 
 var (
-	unseenService = documentedRisk{"spec/recovery.md", "Machines that never saw a newer service reopen the older one while all that know of it are off. So after an opening by members or without a majority, do not start the other machines with `self_healing_open`"}
+	unseenService = documentedRisk{"spec/recovery.md", "Machines that never saw a newer service reopen the older one while all that know of it are off. So after an opening by members or without a majority, do not start the other machines for a recovery without members"}
 	staleDisk     = documentedRisk{"spec/recovery.md", "A disk that was put back from an older copy still counts for the majority. But it has forgotten its latest transactions, which node it chose to reopen the service, and any newer service that it knew of."}
 	minorityWins  = documentedRisk{"spec/recovery.md", "goes on after `failover_timeout` with those that answer. Then a node whose ledger lacks committed transactions can win"}
 	noFollower    = documentedRisk{"SECURITY.md", "Members without a follower, with CCF's tools or with `--memory none` are not protected"}
@@ -58,7 +58,7 @@ func (s *runningMachines) excusingRisk(first, t *tx, lost []*tx) (documentedRisk
 		return unseenService, true
 	case slices.ContainsFunc(addresses, func(address string) bool {
 		d := s.disks[address]
-		counted := address == first.nodes[0] || d.record.Service == old.key && d.record.Choice != ""
+		counted := address == first.nodes[0] || d.record.Service == old.key && d.record.Vote != ""
 		return counted && slices.ContainsFunc(d.forgot, forgot)
 	}):
 		return staleDisk, true

@@ -4,8 +4,8 @@
 // is reopened by members (with shares, with a vote and a sealed secret, or from a snapshot alone)
 // or by the nodes (with or without a majority). Each member's follower is current, behind, stuck or
 // absent. Ledgers, disks and people are modelled. The decisions are the product's: the election
-// (node/cluster/recovery/election), the choice of a copy (node/tools/recover/recoveryplan) and the
-// followers' guard (ledger/witness).
+// (node/cluster/boot), the choice of a copy (node/tools/recover/recoveryplan) and the followers'
+// guard (ledger/witness).
 //
 // The package auto models command.type Auto, and openings by approvals.
 //

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"concordat/ledger"
-	"concordat/node/cluster/recovery/election"
+	"concordat/node/cluster/boot"
 	"concordat/node/cluster/recovery/lineage"
 )
 
@@ -67,12 +67,18 @@ func (t *tx) missingIn(other *tx) (list []*tx) {
 
 func (t *tx) tree() ledger.Digest { return sha256.Sum256(fmt.Append(nil, t.serial)) }
 
+// record is a machine's pledge in the recovery of a service.
+type record struct {
+	Service string
+	boot.Pledge
+}
+
 // disk is a machine's folders. A copy of the value is a backup.
 type disk struct {
 	end    *tx      // nil without a ledger
 	aside  *tx      // the end of the files that a recovery does not read
 	trace  *service // a later service whose opening is in such files
-	record election.Record
+	record record
 
 	// The product sees neither of these.
 	saw    []*service // opened services that other nodes showed while it recovered this one

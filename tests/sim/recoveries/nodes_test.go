@@ -4,18 +4,19 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
-	"concordat/governance/recoverytx"
-	"concordat/node/cluster/recovery/election"
+	"concordat/node/cluster/boot"
+	"concordat/node/cluster/recovery/lineage"
 )
 
 // role is what a machine that is up does.
 type role string
 
 const (
-	elects role = "recovers with self_healing_open"
+	elects role = "recovers without members"
 	waits  role = "recovers for members"
 	joins  role = "is told to join"
 	serves role = "serves"
@@ -28,7 +29,7 @@ type runningMachines struct {
 	minority bool
 
 	mu      sync.Mutex // guards the rest, and the records on the disks
-	shown   map[string]election.Candidate
+	shown   map[string]boot.Answer
 	winners []string
 }
 
@@ -61,25 +62,26 @@ func (w *world) recoverUnattended() {
 // elect runs the election on the machines that have that role, for long enough to end it.
 func (w *world) elect(roles map[string]role, minority bool) *runningMachines {
 	s := &runningMachines{
-		world: w, roles: roles, minority: minority, shown: map[string]election.Candidate{},
+		world: w, roles: roles, minority: minority, shown: map[string]boot.Answer{},
 	}
+	voters := map[string]*boot.Voter{}
 	for address := range roles {
-		s.shown[address] = s.candidate(address)
+		voters[address] = s.start(address)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 8*time.Second)
 	defer cancel()
 	var running sync.WaitGroup
-	var votes []*election.Vote
+	var order []string
 	for _, address := range shuffled(w, sortedKeys(roles)) {
 		d := w.disks[address]
 		w.tracef("%s %s: %s, %+v, without_majority %v", address, roles[address], d.end, d.record,
 			minority)
 		if roles[address] == elects {
-			votes = append(votes, s.vote(address))
+			order = append(order, address)
 		}
 	}
-	for _, v := range votes {
-		running.Go(func() { s.run(ctx, v) })
+	for _, address := range order {
+		running.Go(func() { s.run(ctx, address, voters[address]) })
 		time.Sleep(time.Millisecond) // no two act at the same instant, so a seed has one outcome
 	}
 	running.Wait()
@@ -90,96 +92,87 @@ func (w *world) elect(roles map[string]role, minority bool) *runningMachines {
 	return s
 }
 
-// candidate returns what a machine shows when it has started.
-func (s *runningMachines) candidate(address string) election.Candidate {
-	d, c := s.disks[address], election.Candidate{Address: address}
-	own := d.end.service
-	c.Services = own.lineage
-	switch s.roles[address] {
-	case joins:
-		c.Named = d.newest().key
-		return c
-	case serves:
-		c.Open, c.Serves = true, true
-	case elects:
-		c.Service, c.Nodes, c.Members = own.key, len(addresses), len(d.end.nodes)
-		c.Late = election.IsLate(addresses, address, d.end.nodes)
-	}
-	c.Created = recoverytx.FirstTxIDAfter(d.end.id)
-	record, left := d.record, d.leftovers()
-	if record.Service != own.key {
-		record = election.Record{}
+// start makes a machine show what its disk has. It returns nil unless the machine elects.
+func (s *runningMachines) start(address string) *boot.Voter {
+	d := s.disks[address]
+	own, left := d.end.service, d.leftovers()
+	var pledge boot.Pledge
+	if d.record.Service == own.key {
+		pledge = d.record.Pledge
 	}
 	switch s.without {
 	case vetoOnDisk:
-		record.Veto = election.Veto{}
+		pledge.Veto = boot.Veto{}
 	case ownTraces:
 		left.Newest.Generation = 0
 	case ownEnd:
 		left.Signed = nil
 	}
-	c.Restore(record, &left)
-	if left.Supersedes(c.Services) {
-		c.Services = c.Services.With(left.Newest)
+	a := boot.Answer{Phase: boot.Successor}
+	a.Known.Services = left.Extend(own.lineage)
+	switch s.roles[address] {
+	case joins:
+		a.Phase, a.Known = boot.Joining, lineage.Known{Services: own.lineage, Named: d.newest().key}
+	case serves:
+		a.Phase = boot.Open
 	}
-	return c
-}
-
-func (s *runningMachines) vote(address string) *election.Vote {
-	self := s.shown[address]
-	self.Services = s.disks[address].end.service.lineage
-	return &election.Vote{
-		Self: self, Others: election.OtherAddresses(addresses, address), Minority: s.minority,
-		RetryDelay: time.Second, Timeout: 2 * time.Second, Probe: s.ask,
-		Save: func(r election.Record) error {
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			s.disks[address].record = r
-			return nil
-		},
-		Publish: func(b election.Ballot) {
-			s.show(address, func(c *election.Candidate) { c.Choice, c.Veto = b.Choice, b.Veto })
-		},
-		Over: func() bool { return false }, Log: slog.New(slog.DiscardHandler),
+	if s.shown[address] = a; s.roles[address] != elects {
+		return nil
 	}
+	rules := &boot.Unattended{
+		Address: address, Addresses: addresses, Minority: s.minority, RetryDelay: time.Second,
+		Timeout: 2 * time.Second,
+	}
+	v := rules.NewVoter(boot.Candidacy{
+		Node: address, Successor: "of " + address, Services: own.lineage, Last: d.end.id,
+		Leftovers: left, Trusted: len(d.end.nodes), Published: d.end.nodes, Pledge: pledge,
+	})
+	v.Probe, v.IsOver, v.Log = s.ask, func() bool { return false }, slog.New(slog.DiscardHandler)
+	v.Store = func(p boot.Pledge) error {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		d.record = record{own.key, p}
+		return nil
+	}
+	v.Publish = func(now boot.Answer) { s.show(address, func(a *boot.Answer) { *a = now }) }
+	return v
 }
 
 // run is the life of a node up to the opening.
-func (s *runningMachines) run(ctx context.Context, v *election.Vote) {
-	address := v.Self.Address
-	chosen, err := v.Run(ctx)
-	if err == nil && chosen.Address == address {
-		s.show(address, func(c *election.Candidate) { c.Open = true })
-		chosen, err = v.CheckSole(ctx)
+func (s *runningMachines) run(ctx context.Context, address string, v *boot.Voter) {
+	err := v.Elect(ctx)
+	if err == nil {
+		s.show(address, func(a *boot.Answer) { a.Phase = boot.Unsealing })
+		err = v.Confirm(ctx)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err == nil && chosen.Address == address {
+	if err == nil {
 		s.winners = append(s.winners, address)
 	} else if ctx.Err() == nil {
 		delete(s.shown, address)
 	}
 }
 
-func (s *runningMachines) show(address string, change func(*election.Candidate)) {
+func (s *runningMachines) show(address string, change func(*boot.Answer)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c := s.shown[address]
-	change(&c)
-	s.shown[address] = c
+	a := s.shown[address]
+	change(&a)
+	s.shown[address] = a
 }
 
-func (s *runningMachines) ask(_ context.Context, address string) (election.Candidate, error) {
+func (s *runningMachines) ask(_ context.Context, address string) (boot.Answer, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c, up := s.shown[address]
-	if !up || s.without == vetoes && !c.Open && c.Service == "" {
-		return c, errors.New("connection refused")
+	a, up := s.shown[address]
+	if !up || s.without == vetoes && (a.Phase == boot.Successor || a.Phase == boot.Joining) {
+		return a, errors.New("connection refused")
 	}
 	if s.without == vetoes {
-		c.Known, c.Veto = election.Known{}, election.Veto{}
+		a.Known, a.Ballot.Veto = lineage.Known{}, boot.Veto{}
 	}
-	return c, nil
+	return a, nil
 }
 
 // recordObservedServices notes which opened services the electing machines were shown.
@@ -204,8 +197,7 @@ func (s *runningMachines) recordObservedServices() {
 func (s *runningMachines) voters(of *service) (list []string) {
 	for _, address := range sortedKeys(s.roles) {
 		end := s.disks[address].end
-		if s.roles[address] == elects && end.service == of &&
-			!election.IsLate(addresses, address, end.nodes) {
+		if s.roles[address] == elects && end.service == of && slices.Contains(end.nodes, address) {
 			list = append(list, address)
 		}
 	}

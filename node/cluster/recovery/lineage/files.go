@@ -54,6 +54,14 @@ func (l *Leftovers) Supersedes(own Lineage) bool {
 	return l.Newest.Generation > own.Newest().Generation
 }
 
+// Extend returns the services of a ledger, with the one that supersedes it.
+func (l *Leftovers) Extend(own Lineage) Lineage {
+	if l.Supersedes(own) {
+		return own.With(l.Newest)
+	}
+	return own
+}
+
 // ScanLeftovers reads the ledger files in and below a directory that are not part of its ledger d.
 // It reads each file as far as it can.
 func ScanLeftovers(ctx context.Context, dir string, d *chunk.Dir) (*Leftovers, error) {

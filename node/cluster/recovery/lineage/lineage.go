@@ -45,6 +45,19 @@ func KeyOf(pem string) string {
 // can begin with a snapshot.
 type Lineage []Service
 
+// Known is what a node shows about its files and its configuration, from its start until its
+// service is open. No node reopens an older service without members then.
+type Known struct {
+	// Services are those that its files show as opened.
+	Services Lineage `json:"services,omitempty"`
+	// Named is the key of the service that it is told to join or recover, until it has a ledger.
+	Named string `json:"named_key_id,omitempty"`
+}
+
+// NoticePath is where a node shows what is Known, without TLS, until the service has endorsed its
+// certificate. A node that joins, or still reads its ledger, has no other way to answer.
+const NoticePath = "/node/lineage"
+
 // Max is the most services that a node shows, or accepts in a response.
 const Max = 64
 

@@ -1,5 +1,5 @@
 // Package probe asks a node whose certificate cannot be known yet, because its service may be new.
-// Nodes with command.type Auto and with self_healing_open find each other this way.
+// Nodes with command.type Auto, and those that recover without members, find each other this way.
 //
 // It accepts any certificate, so a response proves nothing until the caller has verified its chain.
 // It demands TLS 1.3, follows no redirect, uses no proxy and sends no credentials.

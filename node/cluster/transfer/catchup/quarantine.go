@@ -11,7 +11,6 @@ import (
 
 	"concordat/ledger/base/foreign"
 	"concordat/ledger/chunk"
-	"concordat/node/cluster/recovery/election"
 )
 
 // Folders inside a ledger directory. Readers of a ledger ignore them.
@@ -25,6 +24,9 @@ const (
 // SeatHintsName is the file in the ledger directory with the addresses of the other seats.
 const SeatHintsName = "seats.txt"
 
+// PledgeName is the file there with the node's vote and veto in a recovery without members.
+const PledgeName = "self-healing-vote.json"
+
 // maxQuarantineDirs limits the search for a free number.
 const maxQuarantineDirs = 1 << 20
 
@@ -37,7 +39,7 @@ func quarantineFiles(dir string, retained []chunk.Info, why map[string]string,
 		return "", err
 	}
 	stay := map[string]bool{
-		QuarantineDir: true, prefetchDir: true, election.RecordName: true, SeatHintsName: true,
+		QuarantineDir: true, prefetchDir: true, PledgeName: true, SeatHintsName: true,
 	}
 	for _, k := range retained {
 		stay[filepath.Base(k.Path)] = true

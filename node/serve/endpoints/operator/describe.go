@@ -49,11 +49,6 @@ var (
 		"endorsements": base64Text, "format": text, "measurement?": text, "node_id": hash,
 		"raw": base64Text, "uvm_endorsements?": base64Text,
 	})
-	healingSchema = object(schemaMembers{
-		"service": hash, "address": text, "nodes": count, "vote?": text, "waiting?": text,
-		"members?": count, "late?": flag, "reached?": TxID,
-		"veto?": object(schemaMembers{"address": text, "opened": flag}),
-	})
 	lineageSchema = object(schemaMembers{
 		"services?":     list(object(schemaMembers{"recovery_count": count, "key_id?": hash})),
 		"named_key_id?": hash,
@@ -66,7 +61,7 @@ var (
 		"announced_authority?": object(schemaMembers{
 			"ca_certificate": text, "ca_endorsement?": text, "until": text,
 		}),
-		"lineage?": lineageSchema, "self_healing?": healingSchema,
+		"lineage?":           lineageSchema,
 		"recovery_approval?": object(schemaMembers{"nodes_without_sealing": count}),
 		"replacements?": object(schemaMembers{
 			"used": count, "left": count, "newest?": object(schemaMembers{
@@ -211,7 +206,7 @@ var docsByRoute = map[string]frontend.Doc{
 
 	"GET /state": responseDoc(object(schemaMembers{
 		"last_recovered_seqno?": count, "last_signed_seqno": count, "node_id": hash,
-		"recovery_target_seqno?": count, "self_healing?": healingSchema, "startup_seqno": count,
+		"recovery_target_seqno?": count, "startup_seqno": count,
 		"stop_notice": flag, "lineage?": lineageSchema,
 		"state": oneOf(string(Uninitialized), string(Initialized), string(Pending),
 			string(PartOfPublicNetwork), string(PartOfNetwork), string(ReadingPublicLedger),

@@ -14,7 +14,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/node/cluster/membership"
-	"concordat/node/cluster/recovery/election"
+	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/nodeapi"
 	"concordat/node/serve/http/frontend"
 )
@@ -58,10 +58,8 @@ type networkInfo struct {
 	View    *ledger.View `json:"current_view"`
 	Primary *string      `json:"primary_id"`
 	nodeapi.Network
-	// Healing is beyond CCF. It is present only during a recovery without members.
-	Healing *election.Ballot `json:"self_healing,omitempty"`
 	// Lineage is beyond CCF. It is present until a node that joins or recovers is open.
-	Lineage *election.Known `json:"lineage,omitempty"`
+	Lineage *lineage.Known `json:"lineage,omitempty"`
 }
 
 // readRenewalStatus returns nil if members allow none.
@@ -106,7 +104,6 @@ func (h *handlers) getNetwork(c *frontend.Context) error {
 	}
 	info := networkInfo{
 		Network: nodeapi.Network{Cert: row.Cert, Data: row.ServiceData, Status: row.Status},
-		Healing: h.Node.HealingBallot(),
 		Lineage: h.Node.Lineage(),
 	}
 	if info.Approval, err = readApprovalStatus(c); err != nil {

@@ -16,7 +16,7 @@ import (
 	"concordat/ledger"
 	"concordat/node/attest"
 	"concordat/node/cluster/membership"
-	"concordat/node/cluster/recovery/election"
+	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/host/conditions"
 	"concordat/node/serve/auth/jwks"
 	"concordat/node/serve/historical"
@@ -57,11 +57,8 @@ type Node interface {
 	// like its own began it.
 	RecoveryCodeTrusted() bool
 	StartupSeqno() ledger.Seqno
-	// HealingBallot is this node's part in the election of a node that reopens the service without
-	// members; nil outside such an election.
-	HealingBallot() *election.Ballot
-	// Lineage tells such an election which services this node's files have; nil once it is open.
-	Lineage() *election.Known
+	// Lineage tells which services this node's files have; nil once it is open.
+	Lineage() *lineage.Known
 	SelfSignedCertPEM() string
 	Evidence() *attest.Evidence
 	// Ready reports whether the gov and app frontends are open.

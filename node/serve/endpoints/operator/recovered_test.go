@@ -3,12 +3,10 @@ package operator
 import (
 	"fmt"
 	"net/http"
-	"strings"
 	"testing"
 
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/node/cluster/recovery/election"
 	"concordat/node/host/config"
 )
 
@@ -38,23 +36,6 @@ func TestConfigurationKnowsTheFeatures(t *testing.T) {
 			"command":{"type":"Join","join":{"target_rpc_address":"127.0.0.1:1"}}}`, feature))
 		if err != nil || (len(c.Warnings()) == 0) != known {
 			t.Errorf("%s: %v", feature, err)
-		}
-	}
-}
-
-// TestAVoteIsShown: one response shows it to other nodes, another to operators.
-func TestAVoteIsShown(t *testing.T) {
-	w := newWorld(t, tables.ServiceRecovering)
-	const shown = `"self_healing":{"service":"lost","address":"a:1","nodes":3,"vote":"b:1","waiting":"why"}`
-	for _, healing := range []*election.Ballot{
-		nil, {Service: "lost", Address: "a:1", Nodes: 3, Choice: "b:1", Waiting: "why"},
-	} {
-		w.node.healing = healing
-		for _, path := range []string{"/node/network", "/node/state"} {
-			if answer := w.get(path); answer.Status != 200 ||
-				strings.Contains(string(answer.Body), shown) != (healing != nil) {
-				t.Errorf("%s: %d %s", path, answer.Status, answer.Body)
-			}
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
-	"concordat/node/cluster/recovery/election"
+	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/host/metrics"
 	"concordat/node/serve/auth/jwks"
 	"concordat/node/serve/http/frontend"
@@ -47,17 +47,16 @@ func (h *handlers) getState(c *frontend.Context) error {
 	touchServiceRow(c)
 	state := h.Node.State()
 	out := struct {
-		Recovered  *ledger.Seqno    `json:"last_recovered_seqno,omitempty"`
-		LastSigned ledger.Seqno     `json:"last_signed_seqno"`
-		Lineage    *election.Known  `json:"lineage,omitempty"` // beyond CCF
-		ID         string           `json:"node_id"`
-		Target     *ledger.Seqno    `json:"recovery_target_seqno,omitempty"`
-		Healing    *election.Ballot `json:"self_healing,omitempty"` // beyond CCF
-		Startup    ledger.Seqno     `json:"startup_seqno"`
-		State      State            `json:"state"`
-		Stop       bool             `json:"stop_notice"`
+		Recovered  *ledger.Seqno  `json:"last_recovered_seqno,omitempty"`
+		LastSigned ledger.Seqno   `json:"last_signed_seqno"`
+		Lineage    *lineage.Known `json:"lineage,omitempty"` // beyond CCF
+		ID         string         `json:"node_id"`
+		Target     *ledger.Seqno  `json:"recovery_target_seqno,omitempty"`
+		Startup    ledger.Seqno   `json:"startup_seqno"`
+		State      State          `json:"state"`
+		Stop       bool           `json:"stop_notice"`
 	}{
-		nil, h.Node.LastSigned(), nil, h.Node.ID(), nil, h.Node.HealingBallot(),
+		nil, h.Node.LastSigned(), nil, h.Node.ID(), nil,
 		h.Node.StartupSeqno(), state, h.Node.StopNotice(),
 	}
 	if _, asked := c.Query.Lookup("lineage"); asked {

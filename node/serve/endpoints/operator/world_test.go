@@ -21,7 +21,7 @@ import (
 	"concordat/node/attest"
 	"concordat/node/attest/virtual"
 	"concordat/node/cluster/membership"
-	"concordat/node/cluster/recovery/election"
+	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/serve/auth/policy"
 	"concordat/node/serve/http/frontend"
 	"concordat/node/serve/http/server"
@@ -91,7 +91,6 @@ type fakeNode struct {
 	startup   ledger.Seqno
 	stranger  bool // a stranger began the recovery
 	disks     capacity.Status
-	healing   *election.Ballot
 	copying   []string
 	fakeHealth
 }
@@ -308,5 +307,4 @@ func (p *fakeNode) PollStorage(context.Context) []scrub.Report { return []scrub.
 func (p *fakeNode) ObserveBackup(_ context.Context, _, _ ledger.Seqno) error { return nil }
 
 func (p *fakeNode) ObserveBackupJob(scrub.BackupJob) bool { return false }
-func (p *fakeNode) Lineage() *election.Known              { return nil }
-func (p *fakeNode) HealingBallot() *election.Ballot       { return p.healing }
+func (p *fakeNode) Lineage() *lineage.Known               { return nil }

@@ -32,6 +32,8 @@ var descriptions string
 const Syntax = "The file is JSON, or the same in YAML. A size is a number with `B`, `KB`, `MB`, `GB`, `TB` or `PB`\n" +
 	"(factor 1024; a bare number is bytes). A duration is a number with `us`, `ms`, `s`, `min` or `h` (a\n" +
 	"bare number is microseconds). `null` is the same as leaving a key out. An unknown key is an error.\n" +
+	"The log of a start and `--check` name each key that has no effect on that node, such as one for\n" +
+	"another `command.type` or platform.\n" +
 	"`NAME` is your name for an interface, and `WHERE` is `to_primary` or `to_backup`.\n\n" +
 	"Environment variables override the file, and `--set KEY=VALUE` overrides both. In a variable the key\n" +
 	"is in upper case, with two underscores between levels: `CONCORDAT_LEDGER__CHUNK_SIZE=1MB`. A value\n" +

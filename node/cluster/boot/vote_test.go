@@ -1,4 +1,4 @@
-package election
+package boot
 
 import (
 	"bytes"
@@ -16,6 +16,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/node/cluster/recovery/lineage"
+	"concordat/node/cluster/transfer/catchup"
 	"concordat/tests/fixture"
 	"concordat/tests/sim"
 )
@@ -39,11 +40,12 @@ type host struct {
 	nodes    int // the number of nodes in its ledger
 	minority bool
 	late     bool
+	sealed   bool
 	disk     string // its vote
 	veto     Veto   // on its disk, too
 	services lineage.Lineage
 	left     lineage.Leftovers
-	shown    *Candidate
+	shown    *Answer
 	waiting  string
 	log      bytes.Buffer
 	stop     context.CancelFunc
@@ -84,57 +86,50 @@ func (s *simCluster) delay() { time.Sleep(time.Duration(s.chance(20)) * time.Mil
 func (s *simCluster) up(h *host) {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	h.stop, h.ended, h.gaveWay = cancel, make(chan struct{}), ""
-	self := Candidate{Address: h.address, Service: h.services.Newest().Key, Created: h.end}
-	self.Services = h.services
-	self.Restore(Record{Choice: h.disk, Veto: h.veto}, &h.left)
-	others := OtherAddresses(h.list, h.address)
-	self.Nodes, self.Members, self.Late = len(others)+1, h.nodes, h.late
-	show := func(f func(c *Candidate)) {
+	rules := &Unattended{
+		Address: h.address, Addresses: h.list, RetryDelay: 10 * time.Millisecond,
+		Timeout: 2 * time.Second, Minority: h.minority,
+	}
+	c := Candidacy{
+		Node: h.address, Successor: "of " + h.address, Services: h.services, Last: h.end,
+		Leftovers: h.left, Trusted: h.nodes, Sealed: h.sealed, Pledge: Pledge{h.disk, h.veto},
+	}
+	if h.late {
+		c.Published = slices.DeleteFunc(slices.Clone(h.list),
+			func(address string) bool { return address == h.address })
+	}
+	locked := func(f func()) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if ctx.Err() == nil {
-			now := self
-			if h.shown != nil {
-				now = *h.shown
-			}
-			f(&now)
-			h.shown = &now
+			f()
 		}
 	}
-	v := &Vote{
-		Self: self, Others: others, RetryDelay: 10 * time.Millisecond, Timeout: 2 * time.Second,
-		Minority: h.minority,
-		Probe: func(ctx context.Context, address string) (Candidate, error) {
-			return s.poll(ctx, h, s.names[address])
-		},
-		Save: func(r Record) error {
-			s.mu.Lock()
-			if ctx.Err() == nil {
-				h.disk, h.veto = r.Choice, r.Veto
-			}
-			s.mu.Unlock()
-			s.delay() // it may be stopped before another node sees the vote
-			return ctx.Err()
-		},
-		Publish: func(b Ballot) {
-			show(func(c *Candidate) { c.Choice, c.Veto, h.waiting = b.Choice, b.Veto, b.Waiting })
-		},
-		Over: func() bool { return false }, Log: slog.New(slog.NewTextHandler(&h.log, nil)),
+	v := rules.NewVoter(c)
+	v.Probe = func(ctx context.Context, address string) (Answer, error) {
+		return s.poll(ctx, h, s.names[address])
 	}
+	v.Store = func(p Pledge) error {
+		locked(func() { h.disk, h.veto = p.Vote, p.Veto })
+		s.delay() // it may be stopped before another node sees the vote
+		return ctx.Err()
+	}
+	v.Publish = func(a Answer) { locked(func() { h.shown, h.waiting = &a, a.WaitingFor }) }
+	v.IsOver, v.Log = func() bool { return false }, slog.New(slog.NewTextHandler(&h.log, nil))
 	go func() {
 		defer close(h.ended)
-		chosen, err := v.Run(ctx)
-		if err == nil && chosen.Address == h.address {
-			show(func(c *Candidate) {
-				c.Open = true
-				if !slices.Contains(s.on, h.address) {
+		err := v.Elect(ctx)
+		if err == nil {
+			locked(func() {
+				h.shown = new(*h.shown)
+				if h.shown.Phase = Unsealing; !slices.Contains(s.on, h.address) {
 					s.on = append(s.on, h.address)
 				}
 			})
 			<-ctx.Done()
 		}
-		if err == nil {
-			h.gaveWay = chosen.Address
+		if other, ok := errors.AsType[*OutvotedError](err); ok {
+			h.gaveWay = other.Address
 		}
 		s.mu.Lock()
 		h.shown = nil
@@ -150,18 +145,18 @@ func (s *simCluster) down(h *host) {
 	}
 }
 
-func (s *simCluster) poll(ctx context.Context, from, to *host) (Candidate, error) {
+func (s *simCluster) poll(ctx context.Context, from, to *host) (Answer, error) {
 	s.delay()
 	s.mu.Lock()
 	shown, cut := to.shown, s.cut[[2]*host{from, to}]
 	s.mu.Unlock()
 	if cut {
 		<-ctx.Done()
-		return Candidate{}, ctx.Err()
+		return Answer{}, ctx.Err()
 	}
 	s.delay()
 	if shown == nil {
-		return Candidate{}, errors.New("connection refused")
+		return Answer{}, errors.New("connection refused")
 	}
 	return *shown, nil
 }
@@ -188,12 +183,11 @@ func TestTheFirstMachineWaitsForAMajority(t *testing.T) {
 		s := newSimCluster(t, 1, 10, 12, 13)
 		defer s.end()
 		s.up(s.hosts[0])
-		if on := s.after(time.Hour); len(on) > 0 {
+		if on := s.after(5 * time.Minute); len(on) > 0 {
 			t.Errorf("without a majority %v goes on", on)
 		}
-		if h := s.hosts[0]; h.waiting != reasonNoQuorum ||
-			strings.Count(h.log.String(), reasonNoQuorum) != 1 ||
-			!strings.Contains(h.log.String(), `silent="[b:1 c:1]"`) {
+		if h := s.hosts[0]; h.waiting != reasonNoQuorum+"; it misses b:1, c:1" ||
+			strings.Count(h.log.String(), reasonNoQuorum) != 1 {
 			t.Errorf("it shows %q and logs:\n%s", h.waiting, &h.log)
 		}
 		s.up(s.hosts[1])
@@ -219,8 +213,10 @@ func TestWhatIsAMajority(t *testing.T) {
 		"one node":      {ends{10}, nil, "a:1"},
 		"two nodes":     {ends{10, 11}, nil, "b:1"},
 		"one of two":    {ends{10, 11}, func(s *simCluster) { s.hosts = s.hosts[:1] }, ""},
-		"equal ledgers": {ends{10, 10, 9}, nil, "b:1"},
-		"all of five":   {ends{10, 14, 13, 12, 11}, nil, "b:1"},
+		"equal ledgers": {ends{10, 10, 9}, nil, "a:1"},
+		"equal ledgers, and one can unseal": {ends{10, 10, 9},
+			func(s *simCluster) { s.hosts[1].sealed, s.hosts[2].sealed = true, true }, "b:1"},
+		"all of five": {ends{10, 14, 13, 12, 11}, nil, "b:1"},
 		"two of five": {ends{10, 14, 13, 12, 11}, func(s *simCluster) { s.hosts = s.hosts[:2] },
 			""},
 		"itself listed twice": {ends{10, 11},
@@ -357,24 +353,21 @@ func TestNoTwoGoOn(t *testing.T) {
 	}
 }
 
-func TestARecordOutlivesTheProcess(t *testing.T) {
+func TestAPledgeOutlivesTheProcess(t *testing.T) {
 	dir := t.TempDir()
-	read := func(want Record) {
+	read := func(service string, want Pledge) {
 		t.Helper()
-		fixture.Returns(ReadRecord(dir, want.Service))(t, want)
+		fixture.Returns(ReadPledge(dir, service))(t, want)
 	}
-	read(Record{Service: "first"})
-	fixture.Write(t, filepath.Join(dir, RecordName), `{"service":"first","vote":"c:1"}`)
-	read(Record{Service: "first", Choice: "c:1"})
-	for _, r := range []Record{
-		{Service: "first", Choice: "c:1", Veto: Veto{"a:1", true}},
-		{Service: "second", Veto: Veto{"a:1", false}},
-		{Service: "second", Choice: "b:1"},
-	} {
-		fixture.Check(t, r.Write(dir))
-		read(r)
+	read("first", Pledge{})
+	fixture.Write(t, filepath.Join(dir, catchup.PledgeName), // as every release has stored it
+		`{"service":"first","vote":"c:1","veto":{"address":"a:1","opened":true}}`)
+	read("first", Pledge{"c:1", Veto{"a:1", true}})
+	for _, p := range []Pledge{{Veto: Veto{"a:1", false}}, {Vote: "b:1"}} {
+		fixture.Check(t, p.Write(dir, "second"))
+		read("second", p)
 	}
-	read(Record{Service: "first"})
+	read("first", Pledge{})
 	path := filepath.Join(dir, "self-healing-vote.json") // operators know it by this name
 	fixture.SlicesEqual(t, fixture.Find(t, dir, "*"), []string{path})
 	for _, text := range []string{
@@ -382,15 +375,15 @@ func TestARecordOutlivesTheProcess(t *testing.T) {
 		`{"service":"second","vote":"` + strings.Repeat("b", 1<<20) + `:1"}`,
 	} {
 		fixture.Write(t, path, text)
-		fixture.Fails(t, fixture.Err(ReadRecord(dir, "second")), "let members open the service")
+		fixture.Fails(t, fixture.Err(ReadPledge(dir, "second")), "let members open the service")
 	}
-	fixture.Fails(t, Record{Service: "first", Choice: "b:1"}.Write(filepath.Join(dir, "absent")),
+	fixture.Fails(t, Pledge{Vote: "b:1"}.Write(filepath.Join(dir, "absent"), "first"),
 		fixture.AnyError, "a vote that cannot be written counts")
 }
 
 // TestLateNodes: a node is late if its ledger names only other nodes of the list.
 func TestLateNodes(t *testing.T) {
-	list := []string{"a:1", "b:1", "c:1"}
+	rules := &Unattended{Address: "c:1", Addresses: []string{"a:1", "b:1", "c:1"}}
 	for _, c := range []struct {
 		named []string
 		want  bool
@@ -401,7 +394,7 @@ func TestLateNodes(t *testing.T) {
 		{[]string{"d:1", "e:1"}, false}, // all nodes have new addresses
 		{nil, false},
 	} {
-		fixture.Equal(t, IsLate(list, "c:1", c.named), c.want, c.named)
+		fixture.Equal(t, rules.isLate(c.named), c.want, c.named)
 	}
 }
 

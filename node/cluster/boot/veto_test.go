@@ -1,7 +1,8 @@
-package election
+package boot
 
 import (
 	"context"
+	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -21,27 +22,21 @@ var (
 	stranger = lineage.Lineage{{Key: "other"}, {Generation: 5, Key: "stranger"}}
 )
 
-// waits returns the response of a:1 while it waits for members with a ledger.
-func waits(l lineage.Lineage) Candidate {
-	c := at("a:1", 2, 5)
-	c.Services = l
-	return c
+// recovers returns the answer of a node without a ballot while it waits for members with a ledger.
+func recovers(l lineage.Lineage) Answer {
+	return Answer{Phase: Successor, Known: lineage.Known{Services: l}}
 }
 
-func joins(key string, l lineage.Lineage) Candidate {
-	return Candidate{Address: "a:1", Known: Known{Named: key, Services: l}}
+func joins(key string, l lineage.Lineage) Answer {
+	return Answer{Phase: Joining, Known: lineage.Known{Named: key, Services: l}}
 }
 
-func opens(l lineage.Lineage) Candidate {
-	c := waits(l)
-	c.Open = true
-	return c
+func opens(l lineage.Lineage) Answer {
+	return Answer{Phase: Unsealing, Known: lineage.Known{Services: l}}
 }
 
-func serves(l lineage.Lineage) Candidate {
-	c := opens(l)
-	c.Serves = true
-	return c
+func servesAs(l lineage.Lineage) Answer {
+	return Answer{Phase: Open, Known: lineage.Known{Services: l}}
 }
 
 // restart starts some machines again, and returns those that have gone on a minute later.
@@ -54,7 +49,7 @@ func (s *simCluster) restart(hosts ...*host) string {
 }
 
 // answers lets a machine that runs no election show something, or nothing.
-func (s *simCluster) answers(h *host, c *Candidate) {
+func (s *simCluster) answers(h *host, c *Answer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	h.shown = c
@@ -66,26 +61,26 @@ func TestVetoOfAnotherNode(t *testing.T) {
 	const never, whileSilent, always = "never", "while it is silent", "always"
 	for name, c := range map[string]struct {
 		own      lineage.Lineage
-		shown    Candidate
+		shown    Answer
 		vetoes   string
 		givesWay bool
 	}{
-		"a successor":                     {first, waits(second), always, false},
-		"two generations later":           {first, waits(third), always, false},
-		"a successor from a snapshot":     {first, waits(third[2:]), always, false},
-		"a successor without a key":       {first, waits(lineage.Lineage{{Generation: 1}}), always, false},
-		"another branch":                  {second, waits(sibling), always, false},
-		"an earlier one of another":       {third, waits(sibling), always, false},
+		"a successor":                     {first, recovers(second), always, false},
+		"two generations later":           {first, recovers(third), always, false},
+		"a successor from a snapshot":     {first, recovers(third[2:]), always, false},
+		"a successor without a key":       {first, recovers(lineage.Lineage{{Generation: 1}}), always, false},
+		"another branch":                  {second, recovers(sibling), always, false},
+		"an earlier one of another":       {third, recovers(sibling), always, false},
 		"joins with a successor's files":  {first, joins("first", second), always, false},
-		"serves a successor":              {first, serves(second[1:]), always, true},
-		"serves another branch":           {second, serves(sibling[1:]), always, false},
+		"serves a successor":              {first, servesAs(second[1:]), always, true},
+		"serves another branch":           {second, servesAs(sibling[1:]), always, false},
 		"is about to open":                {first, opens(first), whileSilent, true},
 		"is about to open an earlier one": {second, opens(first), whileSilent, false},
-		"still serves an earlier one":     {second, serves(first), whileSilent, false},
+		"still serves an earlier one":     {second, servesAs(first), whileSilent, false},
 		"joins an unknown service":        {first, joins("second", first), whileSilent, false},
-		"an attempt that never opened":    {first, waits(first), never, false},
-		"an ancestor":                     {third, waits(second), never, false},
-		"an ancestor before the snapshot": {third[2:], waits(second), never, false},
+		"an attempt that never opened":    {first, recovers(first), never, false},
+		"an ancestor":                     {third, recovers(second), never, false},
+		"an ancestor before the snapshot": {third[2:], recovers(second), never, false},
 		"joins this service":              {second, joins("second", nil), never, false},
 		"joins an ancestor":               {second, joins("first", nil), never, false},
 		"a stranger":                      {first, joins("stranger", stranger), never, false},
@@ -108,7 +103,7 @@ func TestVetoOfAnotherNode(t *testing.T) {
 				s.answers(a, nil)
 				fixture.Equal(t, s.restart(s.hosts[1:]...), "", name, "is silent")
 				fixture.Equal(t, s.restart(b), "", name, "and so is the third")
-				fixture.Contains(t, b.log.String(), Veto{"a:1", c.vetoes == always}.Advice())
+				fixture.Contains(t, b.log.String(), Veto{"a:1", c.vetoes == always}.advice())
 				fixture.Equal(t, s.restart(s.hosts...), want[c.vetoes == whileSilent], name)
 			})
 		}
@@ -129,7 +124,6 @@ func TestVetoSpreads(t *testing.T) {
 			e.disk = "d:1"
 			know(e)
 			fixture.Equal(t, s.restart(s.hosts...), "", name)
-			fixture.Equal(t, e.shown.Choice, "", "the vote that an earlier release sees")
 			fixture.Equal(t, e.disk, "d:1", "the vote on the disk")
 			fixture.Equal(t, e.veto.Opened, true, "the veto on the disk")
 			fixture.Equal(t, s.restart(s.hosts[:4]...), "", name, "is off")
@@ -143,7 +137,7 @@ func TestVetoOfALongerLedger(t *testing.T) {
 		s := newSimCluster(t, 1, 20, 5, 10)
 		defer s.end()
 		b := s.hosts[1]
-		b.left.Signed = map[string]ledger.TxID{"first": {View: 2, Seqno: 19}}
+		b.left.Signed = map[string]ledger.TxID{"first": {View: 4, Seqno: 19}}
 		s.hosts[2].minority = true
 		fixture.Equal(t, s.restart(s.hosts[1:]...), "")
 		fixture.Equal(t, b.waiting, reasonLedgerTooShort)
@@ -151,56 +145,58 @@ func TestVetoOfALongerLedger(t *testing.T) {
 	})
 }
 
-// asking returns the Vote of b:1, which recovers the first service and asks only a:1.
-func asking(answer *Candidate, saved *Record) *Vote {
-	self := at("b:1", 4, 10)
-	self.Service, self.Key, self.Services = "first", "new", first
-	return &Vote{
-		Self: self, Others: []string{"a:1"}, RetryDelay: time.Millisecond, Timeout: time.Second,
-		Probe: func(context.Context, string) (Candidate, error) { return *answer, nil },
-		Save:  func(r Record) error { *saved = r; return nil }, Publish: func(Ballot) {},
+// asking returns the Voter of b:1, which recovers the newest of some services and asks only a:1.
+func asking(own lineage.Lineage, answer Answer, stored *Pledge) *Voter {
+	rules := &Unattended{
+		Address: "b:1", Addresses: []string{"a:1", "b:1"}, RetryDelay: time.Millisecond,
+		Timeout: time.Second,
 	}
+	v := rules.NewVoter(Candidacy{Node: "B", Successor: "new", Services: own, Last: endOfB})
+	v.Probe = func(context.Context, string) (Answer, error) { return answer, nil }
+	v.Store, v.Publish = func(p Pledge) error { *stored = p; return nil }, func(Answer) {}
+	v.IsOver, v.Log = func() bool { return false }, slog.New(slog.DiscardHandler)
+	return v
 }
 
+var endOfB = ledger.TxID{View: 4, Seqno: 10}
+
 func TestVetoAfterTheElection(t *testing.T) {
-	own := serves(second)
-	own.Key = "new"
+	own := servesAs(second)
+	own.Service = "new"
 	for name, c := range map[string]struct {
-		shown Candidate
+		shown Answer
 		want  Veto
 	}{
-		"a successor":                {waits(second), Veto{"a:1", true}},
+		"a successor":                {recovers(second), Veto{"a:1", true}},
 		"about to open a successor":  {opens(second), Veto{"a:1", true}},
 		"joins another service":      {joins("second", nil), Veto{"a:1", false}},
 		"joins this node's service":  {joins("new", first), Veto{}},
 		"serves this node's service": {own, Veto{}},
 	} {
-		var saved Record
-		chosen, err := asking(&c.shown, &saved).CheckSole(t.Context())
+		var saved Pledge
+		err := asking(first, c.shown, &saved).Confirm(t.Context())
 		fixture.Equal(t, saved.Veto, c.want, name)
-		fixture.Equal(t, err == nil && chosen.Address == "b:1", c.want == Veto{}, name, err)
+		fixture.Equal(t, err == nil, c.want == Veto{}, name, err)
 	}
 }
 
 func TestANodeThatCannotRecoverWarns(t *testing.T) {
-	vetoed := waits(first)
-	vetoed.Veto = Veto{"b:1", true}
+	vetoed := recovers(first)
+	vetoed.Ballot.Veto = Veto{"b:1", true}
 	for name, c := range map[string]struct {
-		shown Candidate
+		shown Answer
 		ends  bool
 	}{
-		"an older service": {waits(first), false},
+		"an older service": {recovers(first), false},
 		"nothing yet":      {joins("first", nil), false},
 		"a veto":           {vetoed, true},
-		"the same service": {waits(second), true},
-		"an open service":  {serves(third), true},
+		"the same service": {recovers(second), true},
+		"an open service":  {servesAs(third), true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			v := asking(&c.shown, nil)
-			v.Self.Services = second
-			v.AwaitVetoes(ctx)
+			asking(second, c.shown, nil).AwaitVetoes(ctx)
 			fixture.Equal(t, ctx.Err() == nil, c.ends, name)
 		})
 	}
@@ -211,7 +207,7 @@ func TestVetoOfVotesForALongerLedger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimCluster(t, 1, 5, 20, 10)
 		defer s.end()
-		s.hosts[0].left.Signed = map[string]ledger.TxID{"first": {View: 2, Seqno: 19}}
+		s.hosts[0].left.Signed = map[string]ledger.TxID{"first": {View: 4, Seqno: 19}}
 		s.hosts[0].disk, s.hosts[2].disk = "a:1", "a:1"
 		fixture.Equal(t, s.restart(s.hosts...), "")
 	})
