@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
@@ -50,7 +50,7 @@ func TestConsoleRefusesVoteForRollback(t *testing.T) {
 	first := s.CertFile()
 	stop := follower(fixture.Must(n.URL())(t), first)
 	service.Wait(t, "the follower remembers the end", func() bool {
-		status, err := follow.MemoryIn(dir).Status()
+		status, err := memdir.In(dir).Status()
 		return err == nil && status.Remembered == n.Commit().String()
 	})
 	p := pages(n)

@@ -13,7 +13,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/node/tools/develop/load"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 )
 
 // get asks the organisation's node, from its own site.
@@ -84,7 +84,7 @@ func (s *Service) checkFollowed(seqno ledger.Seqno) error {
 		if has, err := o.committed(); err != nil || has < seqno {
 			return errors.Join(err, fmt.Errorf("the node of %s is at %d of %d", o.name, has, seqno))
 		}
-		status, err := follow.MemoryIn(filepath.Join(o.dir, "follower")).Status()
+		status, err := memdir.In(filepath.Join(o.dir, "follower")).Status()
 		if err != nil {
 			return err
 		}

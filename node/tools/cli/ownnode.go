@@ -8,7 +8,7 @@ import (
 
 	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/operate/ownnode"
 )
 
@@ -57,7 +57,7 @@ func findOwnInterfaces(p *profile.Profile) (list []ownnode.Interface) {
 	if p.Memory == "" {
 		return list
 	}
-	if status, err := follow.MemoryIn(p.Memory).Status(); err == nil {
+	if status, err := memdir.In(p.Memory).Status(); err == nil {
 		list = append(list, status.OwnNodes...)
 	}
 	return list

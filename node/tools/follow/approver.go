@@ -16,6 +16,8 @@ import (
 	"concordat/ledger/keyring"
 	"concordat/ledger/witness"
 	"concordat/node/tools/follow/alert"
+	"concordat/node/tools/follow/internal/running"
+	"concordat/node/tools/follow/verified"
 )
 
 // approveInterval is the time between two looks at a successor. Without one a look costs nothing.
@@ -71,7 +73,7 @@ func (a *approver) approveRecovery(ctx context.Context) {
 func (a *approver) considerSources(ctx context.Context) (r approvalResult) {
 	for _, source := range a.follower.listSources() {
 		state, v, s := source.loadState(), a.follower.view.Load(), source.successor.Load()
-		service := keyID(state.Claim.Service)
+		service := verified.KeyID(state.Claim.Service)
 		node, ok := source.Source.(approvalSource)
 		var refusal *witness.Refusal
 		switch fault := state.ProbeFault; {
@@ -139,7 +141,7 @@ func (a *approver) consider(ctx context.Context, source *trackedSource, node app
 	}
 	// Until an orderly recovery is ready, the old primary may not have noticed its end.
 	if found.NotReady == "" || found.NotAllowed != "" {
-		found.Running = a.follower.newSearch().findRunning(ctx, s.service)
+		found.Running = a.follower.newSearch().FindRunning(ctx, s.service)
 	}
 	if found.NotReady == "" { // until then a node with the keyring may have yet to join
 		found.Keyring = s.fetchKeyringGap(ctx, source, node)
@@ -153,7 +155,7 @@ func (a *approver) consider(ctx context.Context, source *trackedSource, node app
 		return refusal
 	}
 	if a.signed.Service != s.service { // also if it was noted: that write may not have been synced
-		if err := a.memory.addCheckpoint(point); err != nil {
+		if err := a.memory.AddCheckpoint(point); err != nil {
 			return newRefusalOf(witness.Doubt, "the memory cannot note it: %v", err)
 		}
 		if noted, refusal = a.decide(s, successor, found); refusal != nil {
@@ -188,7 +190,7 @@ func (a *approver) examine(s *auditedSuccessor, speakers []string) *witness.Find
 // that are not there yet. noted reports whether the disk has a checkpoint of the successor.
 func (a *approver) decide(s *auditedSuccessor, successor *witness.Successor,
 	found *witness.Findings) (noted bool, refusal *witness.Refusal) {
-	root, err := a.memory.rootWithCheckpoints()
+	root, err := a.memory.RootWithCheckpoints()
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, newRefusalOf(witness.NotYet, "the memory has no root yet")
 	} else if err != nil {
@@ -209,7 +211,7 @@ func (a *approver) decide(s *auditedSuccessor, successor *witness.Successor,
 // source has the alert about the missing transactions.
 func (a *approver) refuseOlderCopy(ctx context.Context, service string,
 	fault *Fault) *witness.Refusal {
-	if running := a.follower.newSearch().findRunning(ctx, service); len(running) > 0 {
+	if running := a.follower.newSearch().FindRunning(ctx, service); len(running) > 0 {
 		return new(running[0].Refusal())
 	}
 	return &witness.Refusal{Objection: witness.NotYet, Reason: fault.Text}
@@ -219,7 +221,8 @@ func (a *approver) refuseOlderCopy(ctx context.Context, service string,
 func (a *approver) signAndSend(ctx context.Context, node approvalSource,
 	s *auditedSuccessor) *witness.Refusal {
 	statement := witness.Approval{
-		PreviousRoot: s.after.Root.Hex(), Previous: keyID(s.after.Service), Service: s.service,
+		PreviousRoot: s.after.Root.Hex(), Previous: verified.KeyID(s.after.Service),
+		Service: s.service,
 		Created: s.id.String(),
 	}
 	if a.signed != statement || a.signedBy != a.signer.key.ID {
@@ -231,7 +234,7 @@ func (a *approver) signAndSend(ctx context.Context, node approvalSource,
 		}
 		a.signed, a.signedBy, a.message = statement, a.signer.key.ID, seal.Message
 	}
-	limited, cancel := context.WithTimeout(ctx, contactTimeout)
+	limited, cancel := context.WithTimeout(ctx, running.ContactTimeout)
 	defer cancel()
 	if err := node.sendApproval(limited, s.service, a.memberID(), a.message); err != nil {
 		return newRefusalOf(witness.NotYet, "it has not taken the approval: %v", err)

@@ -19,11 +19,13 @@ import (
 	"concordat/ledger/witness"
 	"concordat/node/client"
 	"concordat/node/tools/follow/alert"
+	"concordat/node/tools/follow/guard"
+	"concordat/node/tools/follow/memdir"
 	"concordat/tests/fixture"
 )
 
 // approveOnce does what --once does with a member's key.
-func approveOnce(t *testing.T, o Options, member *client.Member, sources ...Source) *Status {
+func approveOnce(t *testing.T, o Options, member *client.Member, sources ...Source) *memdir.Status {
 	t.Helper()
 	o.Sources = sources
 	f := fixture.Must(Open(t.Context(), o))(t)
@@ -31,7 +33,7 @@ func approveOnce(t *testing.T, o Options, member *client.Member, sources ...Sour
 		fixture.Check(t, err)
 	}
 	w := fixture.Must(NewWatcher(o.Dir, WatchOptions{
-		Member: member, Registry: Registry(t.TempDir()), Interval: time.Hour,
+		Member: member, Registry: memdir.Registry(t.TempDir()), Interval: time.Hour,
 		AlertTimeout: time.Hour,
 	}))(t)
 	w.follower = f
@@ -41,7 +43,7 @@ func approveOnce(t *testing.T, o Options, member *client.Member, sources ...Sour
 		step(t.Context())
 	}
 	fixture.Check(t, f.Close())
-	return fixture.Must(MemoryIn(o.Dir).Status())(t)
+	return fixture.Must(memdir.In(o.Dir).Status())(t)
 }
 
 // followed returns a service, and the options of a follower that has verified it.
@@ -53,7 +55,7 @@ func followed(t *testing.T) (*ruledService, Options) {
 }
 
 // describeAlerts leaves out those about certificates, which depend on the date.
-func describeAlerts(s *Status) string {
+func describeAlerts(s *memdir.Status) string {
 	var list []string
 	for _, a := range s.Alerts {
 		if a.Kind != alert.Certificate {
@@ -63,7 +65,7 @@ func describeAlerts(s *Status) string {
 	return strings.Join(list, "\n")
 }
 
-func checkApproved(t *testing.T, s *Status, next *ruledService) {
+func checkApproved(t *testing.T, s *memdir.Status, next *ruledService) {
 	t.Helper()
 	fixture.Equal(t, s.Recovery, "approved the recovered service "+next.Service.ID()[:8], s.Sources)
 	fixture.Equal(t, slices.Contains(next.tally().Approved, next.members[0].ID), true)
@@ -71,7 +73,8 @@ func checkApproved(t *testing.T, s *Status, next *ruledService) {
 }
 
 // checkRefused checks the reason in the status, and in an alert of a kind unless that is "".
-func checkRefused(t *testing.T, s *Status, next *ruledService, kind alert.Kind, reason string) {
+func checkRefused(t *testing.T, s *memdir.Status, next *ruledService, kind alert.Kind,
+	reason string) {
 	t.Helper()
 	fixture.Equal(t, next.posts, 0, reason)
 	fixture.Equal(t, strings.Contains(s.Recovery, reason), true, s.Recovery, s.Sources)
@@ -85,7 +88,7 @@ func checkRefused(t *testing.T, s *Status, next *ruledService, kind alert.Kind, 
 }
 
 func rememberedCheckpoints(t *testing.T, o Options) []witness.Checkpoint {
-	return fixture.Must(MemoryIn(o.Dir).rootWithCheckpoints())(t).Checkpoints()
+	return fixture.Must(memdir.In(o.Dir).RootWithCheckpoints())(t).Checkpoints()
 }
 
 // The follower has missed the end of the first service, and all of the second.
@@ -108,7 +111,7 @@ func TestAFollowerMayLagBehindAnOpeningUntilTheAlertTimeout(t *testing.T) {
 	o.Sources = []Source{s}
 	f := fixture.Must(Open(t.Context(), o))(t)
 	defer f.Close()
-	root := fixture.Must(MemoryIn(o.Dir).Root())(t).WithCheckpoints([]witness.Checkpoint{
+	root := fixture.Must(memdir.In(o.Dir).Root())(t).WithCheckpoints([]witness.Checkpoint{
 		{Service: strings.Repeat("0", 64), Began: s.last.Seqno + 1, ID: s.last},
 	})
 	for behind, want := range map[time.Duration]bool{10 * time.Minute: true, 2 * time.Hour: false} {
@@ -152,7 +155,7 @@ func TestAnOlderCopyIsNotApproved(t *testing.T) {
 		fmt.Sprintf("lacks the transactions %v to %v", first, s.last))
 
 	// A copy that is restored from a backup does not know better. Its newer root does.
-	fixture.Write(t, MemoryIn(backup.Dir).File(), fixture.File(t, MemoryIn(o.Dir).File()))
+	fixture.Write(t, memdir.In(backup.Dir).File(), fixture.File(t, memdir.In(o.Dir).File()))
 	checkRefused(t, approveOnce(t, backup, s.members[0], short), short, alert.TurnedBack,
 		"to "+s.last.String()+", which this follower verified")
 	whole := s.recovered()
@@ -212,8 +215,9 @@ func TestTheCheckpointComesBeforeTheSignature(t *testing.T) {
 
 func TestAMemoryThatCannotNoteASuccessorApprovesNone(t *testing.T) {
 	s, o := followed(t)
-	next, m := s.recovered(), MemoryIn(o.Dir)
-	inTheWay := filepath.Join(m.dir, memoryCheckpoints, next.Service.ID()+"-voted.json")
+	next, m := s.recovered(), memdir.In(o.Dir)
+	inTheWay := filepath.Join(filepath.Dir(m.File()), memdir.CheckpointsFolder,
+		next.Service.ID()+"-voted.json")
 	fixture.Check(t, os.MkdirAll(inTheWay, 0o755))
 	checkRefused(t, approveOnce(t, o, s.members[0], next), next, alert.Trouble, "cannot note it")
 	fixture.Check(t, os.Remove(inTheWay))
@@ -222,29 +226,29 @@ func TestAMemoryThatCannotNoteASuccessorApprovesNone(t *testing.T) {
 
 func TestACheckpointWithoutRoomKeepsItsFile(t *testing.T) {
 	s, o := followed(t)
-	m := MemoryIn(o.Dir)
+	m := memdir.In(o.Dir)
 	for i := range witness.MaxCheckpoints + 1 {
-		fixture.Check(t, m.addCheckpoint(witness.Checkpoint{
+		fixture.Check(t, m.AddCheckpoint(witness.Checkpoint{
 			Service: ledger.Digest{byte(i)}.Hex(), Began: 99, ID: ledger.TxID{View: 4, Seqno: 99},
 			Voted: true,
 		}))
 	}
 	approveOnce(t, o, s.members[0], s)
-	loose, _, err := m.looseCheckpoints()
+	loose, _, err := m.LooseCheckpoints()
 	fixture.Equal(t, len(loose), 1, err)
 }
 
 func TestAVoteAndAnApprovalNoticeEachOther(t *testing.T) {
 	s, o := followed(t)
-	approved, voted, m := s.recovered(), s.recovered(), MemoryIn(o.Dir)
+	approved, voted, m := s.recovered(), s.recovered(), memdir.In(o.Dir)
 	edges := (&Follower{}).sourceEdges(t.Context(), newTrackedSource(voted))
 	first := fixture.Must(edges.At(voted.began.Seqno))(t)
 	successor := witness.AuditedSuccessor(voted.began, first, edges)
-	examined := &examinedSuccessor{Successor: successor, service: voted.Service.ID()}
-	g := &Guard{Notify: func(string) {}}
-	fixture.Must(g.checkMemory(t.Context(), m, examined))(t)
+	examined := &guard.Examined{Successor: successor, Service: voted.Service.ID()}
+	g := &guard.Guard{Notify: func(string) {}}
+	fixture.Must(g.CheckMemory(t.Context(), m, examined))(t)
 	checkApproved(t, approveOnce(t, o, s.members[0], approved), approved)
-	fixture.Fails(t, g.noteHelp(m, examined), ErrTurnedBack)
+	fixture.Fails(t, g.NoteHelp(m, examined), guard.ErrTurnedBack)
 
 	approved.posts = 0
 	checkRefused(t, approveOnce(t, o, s.members[0], approved), approved, alert.Trouble,
@@ -294,7 +298,7 @@ func TestFiveRecoveriesInARowAreApprovedQuicklyAndRaiseNoOtherAlert(t *testing.T
 		o.Sources, o.Log = []Source{at}, slog.New(slog.NewTextHandler(log, nil))
 		f := openFollower(t, o)
 		w := fixture.Must(NewWatcher(o.Dir, WatchOptions{
-			Member: s.members[0], Registry: Registry(t.TempDir()), Interval: time.Second,
+			Member: s.members[0], Registry: memdir.Registry(t.TempDir()), Interval: time.Second,
 			AlertTimeout: time.Hour,
 		}))(t)
 		runInBackground(t, f.Run)

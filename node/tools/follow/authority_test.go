@@ -22,6 +22,9 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/witness"
 	"concordat/node/client"
+	"concordat/node/tools/follow/guard"
+	"concordat/node/tools/follow/macstore"
+	"concordat/node/tools/follow/verified"
 	"concordat/tests/fixture"
 )
 
@@ -84,7 +87,7 @@ func TestAChangeOfTrustOutlastsACrashAndALostState(t *testing.T) {
 		s.commit(s.certify(newAuthority(t)))
 	}
 	f.crash()
-	fixture.Check(t, os.Remove(filepath.Join(o.Dir, stateFolder, stateName)))
+	fixture.Check(t, os.Remove(filepath.Join(o.Dir, macstore.Folder, macstore.StateName)))
 	fixture.Equal(t, openFollower(t, o).Head().ID, f.Head().ID)
 }
 
@@ -115,7 +118,7 @@ func TestAFileFollowsAnOverlap(t *testing.T) {
 	var certs, ids []string
 	for range 3 {
 		_, cert := newAuthority(t)
-		certs, ids = append(certs, string(cert)), append(ids, keyID(cert))
+		certs, ids = append(certs, string(cert)), append(ids, verified.KeyID(cert))
 	}
 	former, next, third, now := certs[0], certs[1], certs[2], time.Now()
 	s := resumeState{Authorities: ids[:2], VotedAuthority: next}
@@ -173,12 +176,12 @@ func TestANodeUnderAnAuthoritySpeaksForItsService(t *testing.T) {
 	n := fixture.Must(NewNode(s.serveCertified(authority), cert))(t)
 	defer n.Close()
 	claim := fixture.Must(n.Claim(t.Context()))(t)
-	fixture.Equal(t, keyID(claim.Service) == s.Service.ID() && claim.Open, true)
+	fixture.Equal(t, verified.KeyID(claim.Service) == s.Service.ID() && claim.Open, true)
 
 	status, speakers, err := n.fetchApprovals(t.Context(), s.Service.ID())
 	fixture.Check(t, err)
 	fixture.Equal(t, status.Ready && slices.Equal(speakers, []string{s.Node.ID()}), true, speakers)
-	fixture.Equal(t, n.probePrimary(t.Context()).id, s.Service.ID())
+	fixture.Equal(t, n.ProbePrimary(t.Context()).ID, s.Service.ID())
 }
 
 func TestADeadNodeIsNotCalledForeign(t *testing.T) {
@@ -209,7 +212,7 @@ func TestAMemberWhoTrustsTheAuthorityPassesTheGuard(t *testing.T) {
 	}))(t)
 	defer c.Close()
 	check := func(trusted []byte, shown *ruledService) error {
-		g := &Guard{Memory: o.Dir, ServiceCert: trusted, Service: c}
+		g := &guard.Guard{Memory: o.Dir, ServiceCert: trusted, Service: c}
 		_, err := g.Check(t.Context(), &client.ServiceInfo{Status: "Open", Certificate: string(shown.ServiceCert)})
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/receipt"
 	"concordat/node/tools/follow/internal/sourceplan"
+	"concordat/node/tools/follow/verified"
 	"concordat/node/tools/recover/backup"
 )
 
@@ -17,9 +18,9 @@ const entryCost = 512
 // entryBuffer collects the entries of one source until a signature covers them. They begin with the
 // signature that the follower has already, which shows whether the source has the same ledger.
 type entryBuffer struct {
-	head       *Signature // nil at the beginning of the ledger
+	head       *verified.Signature // nil at the beginning of the ledger
 	maxBytes   int
-	losses     []Loss
+	losses     []verified.Loss
 	entries    []ledger.Entry
 	signatures []int // where signatures are among them, apart from the head
 	size       int
@@ -33,7 +34,7 @@ func (in *entryBuffer) nextSeqno() ledger.Seqno {
 	return in.head.ID.Seqno + uint64(len(in.entries))
 }
 
-// appendEntries parses and buffers entries that lie back to back.
+// AppendEntries parses and buffers entries that lie back to back.
 func (in *entryBuffer) appendEntries(run []byte) error {
 	for len(run) > 0 {
 		var e ledger.Entry
@@ -49,7 +50,7 @@ func (in *entryBuffer) appendEntries(run []byte) error {
 		case e.Seqno != in.nextSeqno():
 			return sourceplan.NewFault(Lies, "it sent %v when asked for entry %d", e.ID(), in.nextSeqno())
 		case len(in.entries) == 0 && in.head != nil:
-			if !in.head.matchesEntry(&e) {
+			if !matchesEntry(in.head, &e) {
 				return differsFault(&e, in.head.ID)
 			}
 		case len(in.entries) > 0 && receipt.IsSignature(e.Public.Writes):
@@ -89,7 +90,7 @@ func changesService(e ledger.Entry) bool {
 }
 
 // discardBefore drops the entries of a batch, apart from its signature.
-func (in *entryBuffer) discardBefore(head *Signature) {
+func (in *entryBuffer) discardBefore(head *verified.Signature) {
 	n := int(head.ID.Seqno - in.entries[0].Seqno)
 	for i := range n {
 		in.size -= len(in.entries[i].Raw) + entryCost
@@ -102,18 +103,18 @@ func (in *entryBuffer) discardBefore(head *Signature) {
 }
 
 // parseSignature returns the signature in an entry, or nil. It verifies nothing.
-func parseSignature(e *ledger.Entry) *Signature {
+func parseSignature(e *ledger.Entry) *verified.Signature {
 	_, root, err := receipt.SignedRoot(e.Public.Writes)
 	if err != nil {
 		return nil
 	}
 	made, _ := backup.SignedAt(e)
-	return &Signature{ID: e.ID(), Root: root, Time: made, Entry: e.Raw}
+	return &verified.Signature{ID: e.ID(), Root: root, Time: made, Entry: e.Raw}
 }
 
-// matchesEntry reports whether an entry is this signature, apart from the bytes that no root covers
+// matchesEntry reports whether an entry is a signature, apart from the bytes that no root covers
 // yet.
-func (s *Signature) matchesEntry(e *ledger.Entry) bool {
+func matchesEntry(s *verified.Signature, e *ledger.Entry) bool {
 	if bytes.Equal(e.Raw, s.Entry) {
 		return true
 	}

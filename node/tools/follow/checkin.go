@@ -14,6 +14,7 @@ import (
 	"concordat/ledger/cose"
 	"concordat/ledger/kv"
 	"concordat/ledger/witness"
+	"concordat/node/tools/follow/verified"
 )
 
 const (
@@ -102,7 +103,7 @@ func (c *checkInSender) signAndSend(ctx context.Context) {
 // acceptsEvidence reports false if the follower is known to refuse the evidence of a trusted node,
 // and so each recovery with that node. It tries again, since its flags may have changed.
 func (f *Follower) acceptsEvidence() bool {
-	isRefused := func(e Evidence) bool {
+	isRefused := func(e verified.Evidence) bool {
 		var row tables.NodeInfo
 		f.State(func(tx *kv.Tx) { row, _, _ = tables.Nodes.Get(tx, e.Node) }) // it may be gone
 		if e.Fault == "" || row.Status != tables.NodeTrusted {
@@ -114,7 +115,7 @@ func (f *Follower) acceptsEvidence() bool {
 	return f.opts.Verify != nil && !slices.ContainsFunc(f.view.Load().Evidence, isRefused)
 }
 
-// resumeElectorate completes a state that an earlier version saved.
+// resumeElectorate completes stored data: a state that an earlier release saved.
 func (v *verifier) resumeElectorate() {
 	if v.Signed != nil && v.Electorate.Written == 0 {
 		tx := v.history.Begin()

@@ -6,11 +6,8 @@ package follow
 import (
 	"cmp"
 	"context"
-	"errors"
-	"io/fs"
 	"math"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"concordat/ledger"
@@ -19,12 +16,14 @@ import (
 	"concordat/ledger/witness"
 	"concordat/node/tools/follow/alert"
 	"concordat/node/tools/follow/internal/sourceplan"
+	"concordat/node/tools/follow/memdir"
+	"concordat/node/tools/follow/verified"
 )
 
 // checkpointAt returns the checkpoint of an audited point.
 func checkpointAt(at *audit.Point) witness.Checkpoint {
 	return witness.Checkpoint{
-		Service: keyID(at.ServiceCert()), Began: at.Began(), ID: at.Last, Tree: at.Root,
+		Service: verified.KeyID(at.ServiceCert()), Began: at.Began(), ID: at.Last, Tree: at.Root,
 	}
 }
 
@@ -59,9 +58,9 @@ func (f *Follower) loadCheckpoints() []witness.Checkpoint {
 // the node's word: whatever keeps the follower from verifying must not keep it from remembering.
 func (f *Follower) checkpointClaim(ctx context.Context, v *verifiedView, s *trackedSource,
 	claim Claim, stuck bool) {
-	id := keyID(claim.Service)
+	id := verified.KeyID(claim.Service)
 	successor := !v.knowsService(claim.Service) && claim.Began.Seqno > 1
-	behind := stuck && id == keyID(v.trustedCert()) && claim.Commit.Seqno > v.headSeqno()
+	behind := stuck && id == verified.KeyID(v.trustedCert()) && claim.Commit.Seqno > v.headSeqno()
 	if !claim.Open || v.headSeqno() == 0 || claim.Commit == s.checkpointed ||
 		!successor && !behind {
 		return
@@ -83,7 +82,7 @@ func (f *Follower) sourceEdges(ctx context.Context, s *trackedSource) merkle.Edg
 		if err != nil {
 			return err
 		}
-		return useEntries(run, use)
+		return memdir.UseEntries(run, use)
 	})
 	return func(index uint64) (*merkle.Branch, error) {
 		if n, ok := s.Source.(*Node); ok {
@@ -95,27 +94,12 @@ func (f *Follower) sourceEdges(ctx context.Context, s *trackedSource) merkle.Edg
 	}
 }
 
-// useEntries parses entries that lie back to back.
-func useEntries(run []byte, use func(*ledger.Entry) error) (err error) {
-	for len(run) > 0 && err == nil {
-		var raw []byte
-		var e ledger.Entry
-		if raw, run, err = ledger.Cut(run); err == nil {
-			err = e.Parse(raw)
-		}
-		if err == nil {
-			err = use(&e)
-		}
-	}
-	return err
-}
-
 // findDroppedCheckpoint returns a fault if a source has a recovered service that lacks what another
 // one had committed, unless the organisation accepted that. If the source does not tell, the
 // follower goes on, and the checkpoint raises an alert.
 func (f *Follower) findDroppedCheckpoint(ctx context.Context, v *verifiedView, s *trackedSource,
 	claim Claim) *Fault {
-	id := keyID(claim.Service)
+	id := verified.KeyID(claim.Service)
 	if id == "" || v.knowsService(claim.Service) || claim.Began.Seqno <= 1 {
 		return nil
 	}
@@ -128,59 +112,12 @@ func (f *Follower) findDroppedCheckpoint(ctx context.Context, v *verifiedView, s
 				continue
 			}
 		}
-		if !MemoryIn(f.opts.Dir).acceptsCheckpointLoss(c, id) {
+		if !memdir.In(f.opts.Dir).AcceptsCheckpointLoss(c, id) {
 			found := sourceplan.NewFault(Drops, "%s, and its service %s was recovered from a ledger that lacks that: see `concordat roots check`", c, id)
 			return sourceplan.DropFault(found, math.MaxUint64) // the copy loses nothing
 		}
 	}
 	return nil
-}
-
-// acceptsCheckpointLoss reports whether the organisation accepted that a service goes on without a
-// checkpoint.
-func (m *Memory) acceptsCheckpointLoss(c witness.Checkpoint, service string) bool {
-	root, errRoot := m.Root()
-	losses, err := m.Losses()
-	return errRoot == nil && err == nil && root.Memory(losses).HasAcceptedLoss(c, service)
-}
-
-// addCheckpoint writes a checkpoint beside the root.
-func (m *Memory) addCheckpoint(c witness.Checkpoint) error {
-	name := c.Service + ".json"
-	if c.Voted {
-		name = c.Service + "-voted.json"
-	}
-	return m.store(filepath.Join(memoryCheckpoints, name), c.Marshal())
-}
-
-// looseCheckpoints reads the checkpoints beside the root, and returns their files too.
-func (m *Memory) looseCheckpoints() (list []witness.Checkpoint, files []string, err error) {
-	files, err = listJSONFiles(filepath.Join(m.dir, memoryCheckpoints), 0)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil, nil
-	}
-	for _, file := range files {
-		c, err := ReadUntrusted(file, witness.ParseCheckpoint)
-		if err == nil {
-			list = append(list, *c)
-		} else if !errors.Is(err, fs.ErrNotExist) { // else it has just moved into the root's file
-			return nil, nil, err
-		}
-	}
-	return list, files, err
-}
-
-// rootWithCheckpoints reads the root, and gives it the checkpoints beside it.
-func (m *Memory) rootWithCheckpoints() (*witness.Root, error) {
-	loose, _, err := m.looseCheckpoints() // first, because a follower moves them into the root
-	if err != nil {
-		return nil, err
-	}
-	root, err := m.Root()
-	if err != nil {
-		return nil, err
-	}
-	return root.WithCheckpoints(witness.MergeCheckpoints(root.Checkpoints(), loose...)), nil
 }
 
 // pendingCheckpoints returns those of some checkpoints that a root leaves pending.
@@ -208,7 +145,7 @@ func (k *rootWriter) writeLooseCheckpoints(written []witness.Checkpoint) (err er
 	}
 	for _, c := range k.follower.loadCheckpoints() {
 		if !slices.Contains(written, c) {
-			err = cmp.Or(err, k.memory.addCheckpoint(c))
+			err = cmp.Or(err, k.memory.AddCheckpoint(c))
 		}
 	}
 	return err
@@ -234,16 +171,17 @@ func hasCheckpointOf(list []witness.Checkpoint, service string) bool {
 // checkpointAlerts returns an alert for each other service that is ahead of a root or beside it.
 // No source needs to show that service any more, so a rollback does not end the alert.
 // catchingUp leaves out those that the follower may be about to verify.
-func checkpointAlerts(root *witness.Root, head *Signature, catchingUp bool) (list []alert.Alert) {
+func checkpointAlerts(root *witness.Root, head *verified.Signature,
+	catchingUp bool) (list []alert.Alert) {
 	const check = "`concordat roots check` tells how to go on"
 	for _, c := range root.Checkpoints() {
 		add := func(kind alert.Kind, text string) {
 			list = append(list, alert.New(kind, "service "+c.Service[:8], "%s, %s", c, text))
 		}
 		beside := root.ID.Seqno >= c.Began &&
-			findAcceptedLoss(root.Losses(), root, c.Service) == nil
+			memdir.FindAcceptedLoss(root.Losses(), root, c.Service) == nil
 		switch {
-		case c.Service == root.Service || head != nil && c.Service == keyID(head.Service):
+		case c.Service == root.Service || head != nil && c.Service == verified.KeyID(head.Service):
 		case beside && c.Voted:
 			add(alert.Trouble, "and the ledger went on without it: if it opened, its transactions are lost; "+check)
 		case beside:

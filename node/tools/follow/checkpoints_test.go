@@ -17,6 +17,9 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/witness"
 	"concordat/node/tools/follow/alert"
+	"concordat/node/tools/follow/macstore"
+	"concordat/node/tools/follow/memdir"
+	"concordat/node/tools/follow/verified"
 	"concordat/tests/fixture"
 )
 
@@ -44,7 +47,8 @@ func (r *recording) until(seqno ledger.Seqno) *mockNode {
 
 // runOnce does what --once does. It returns the status, the checkpoints in the root's file, and why
 // a source was not read to its end.
-func runOnce(t *testing.T, o Options, sources ...Source) (*Status, []witness.Checkpoint, error) {
+func runOnce(t *testing.T, o Options, sources ...Source) (*memdir.Status, []witness.Checkpoint,
+	error) {
 	t.Helper()
 	o.Sources = sources
 	f := fixture.Must(Open(t.Context(), o))(t)
@@ -53,7 +57,7 @@ func runOnce(t *testing.T, o Options, sources ...Source) (*Status, []witness.Che
 		Interval: time.Hour, AlertTimeout: time.Hour,
 	}))(t)
 	fixture.Check(t, errors.Join(w.Run(t.Context(), f), f.Close()))
-	m := MemoryIn(o.Dir)
+	m := memdir.In(o.Dir)
 	var known []witness.Checkpoint
 	if w.root.Load() != nil {
 		known = fixture.Must(m.Root())(t).Checkpoints()
@@ -102,7 +106,7 @@ func TestAnOpenSuccessorIsRememberedUntilItIsVerified(t *testing.T) {
 		fixture.Equal(t, errors.As(err, new(*Fault)), true, name, err)
 		fixture.Equal(t, len(known), 1, name)
 		fixture.Equal(t, fmt.Sprint(known[0].Service, known[0].Began, known[0].ID),
-			fmt.Sprint(keyID(node.cert), firstEnd+1, r.end()), name)
+			fmt.Sprint(verified.KeyID(node.cert), firstEnd+1, r.end()), name)
 
 		s, again, err := runOnce(t, o, r.until(firstEnd)) // the successor is gone
 		fixture.Check(t, err)
@@ -113,7 +117,7 @@ func TestAnOpenSuccessorIsRememberedUntilItIsVerified(t *testing.T) {
 		s, again, err = runOnce(t, o, node)
 		fixture.Check(t, err)
 		fixture.Equal(t, len(again)+len(alertSubjects(s, alert.Trouble)), 0, name)
-		fixture.Equal(t, fixture.Must(known[0].On(MemoryIn(o.Dir).Edges()))(t), true, name)
+		fixture.Equal(t, fixture.Must(known[0].On(memdir.In(o.Dir).Edges()))(t), true, name)
 	}
 }
 
@@ -142,7 +146,7 @@ func TestASiblingIsNotFollowedInSilence(t *testing.T) {
 		"it may never have opened": {voted: true, follows: true, kind: alert.Trouble},
 	} {
 		r, node, o := recoveredOnce(t)
-		m, source := MemoryIn(o.Dir), Source(node)
+		m, source := memdir.In(o.Dir), Source(node)
 		if c.folder {
 			source = node.mockNode
 		}
@@ -150,8 +154,8 @@ func TestASiblingIsNotFollowedInSilence(t *testing.T) {
 			Service: ledger.Digest{1}.Hex(), Began: firstEnd + 1, Voted: c.voted,
 			ID: ledger.TxID{View: 4, Seqno: firstEnd + 2},
 		}
-		fixture.Check(t, m.addCheckpoint(lost))
-		roots := fixture.Must(ReadRoots(o.Dir))(t)
+		fixture.Check(t, m.AddCheckpoint(lost))
+		roots := fixture.Must(memdir.ReadRoots(o.Dir))(t)
 		fixture.Equal(t, slices.Contains(roots[0].Checkpoints(), lost), true, name)
 		for range 2 {
 			s, known, err := runOnce(t, o, source)
@@ -160,11 +164,13 @@ func TestASiblingIsNotFollowedInSilence(t *testing.T) {
 			fixture.Equal(t, len(alertSubjects(s, c.kind)), 1, name, s.Alerts)
 			fixture.Equal(t, slices.Contains(known, lost), true, name)
 		}
-		loose := fixture.Must(os.ReadDir(filepath.Join(m.dir, memoryCheckpoints)))(t)
+		loose := fixture.Must(os.ReadDir(filepath.Join(filepath.Dir(m.File()),
+			memdir.CheckpointsFolder)))(t)
 		fixture.Equal(t, len(loose), 0, name)
 
-		fixture.Must(m.writeLoss(fixture.Must(witness.NewLoss(witness.Terms{
-			From: lost.Began, To: lost.ID.Seqno, Of: lost.Service, Service: keyID(node.cert),
+		fixture.Must(m.WriteLoss(fixture.Must(witness.NewLoss(witness.Terms{
+			From: lost.Began, To: lost.ID.Seqno, Of: lost.Service,
+			Service: verified.KeyID(node.cert),
 		}, nil))(t)))(t)
 		s, known, err := runOnce(t, o, source)
 		fixture.Check(t, err)
@@ -211,13 +217,13 @@ func TestAFollowerRemembersHowFarItIsBehind(t *testing.T) {
 func TestAMemoryThatStaysKnowsOfTheHead(t *testing.T) {
 	r, old := loadRecording(t, "trio_log"), loadForkProof(t).Short.Marshal()
 	o := r.options(t)
-	m := MemoryIn(o.Dir)
-	fixture.Check(t, replaceFile(m.dir, memoryRoot, old))
+	m := memdir.In(o.Dir)
+	fixture.Check(t, m.Replace(memdir.RootFile, old))
 	s, _, err := runOnce(t, o, r.node("node"))
 	fixture.Check(t, err)
 	fixture.Equal(t, len(alertSubjects(s, alert.TurnedBack)), 1)
 	fixture.Equal(t, string(fixture.File(t, m.File())), string(old))
-	known := fixture.Must(m.rootWithCheckpoints())(t).Checkpoints()
+	known := fixture.Must(m.RootWithCheckpoints())(t).Checkpoints()
 	fixture.Equal(t, len(known) == 1 && known[0].ID == r.end(), true, known)
 }
 
@@ -225,10 +231,10 @@ func TestADamagedCheckpointIsNotForgotten(t *testing.T) {
 	r := loadRecording(t, "trio_log")
 	o := r.options(t, r.node("node"))
 	runWatcherOnce(t, o)
-	fixture.Check(t, replaceFile(MemoryIn(o.Dir).dir, memoryCheckpoints+"/a.json", []byte("{")))
+	fixture.Check(t, memdir.In(o.Dir).Replace(memdir.CheckpointsFolder+"/a.json", []byte("{")))
 	_, err := Open(t.Context(), o)
 	fixture.Fails(t, err, ErrRefused)
-	_, err = ReadRoots(o.Dir)
+	_, err = memdir.ReadRoots(o.Dir)
 	fixture.Fails(t, err, witness.ErrInvalid)
 }
 
@@ -307,13 +313,13 @@ func TestDiscrepanciesAreAcknowledgedUntilThereIsANewOne(t *testing.T) {
 	r := loadRecording(t, "trio_log")
 	o, node := r.options(t), r.node("node")
 	o.Replay = accusingReplayer{newReplayer(t)}
-	m := MemoryIn(o.Dir)
-	alerts := func() (*Discrepancies, bool) {
+	m := memdir.In(o.Dir)
+	alerts := func() (*memdir.Discrepancies, bool) {
 		s, _, err := runOnce(t, o, node)
 		fixture.Check(t, err)
 		return s.Discrepancies, slices.Contains(alertSubjects(s, alert.Trouble), "governance")
 	}
-	var before Discrepancies
+	var before memdir.Discrepancies
 	rounds := 0
 	for i := 0; i < len(r.signs) && rounds < 2; i++ {
 		node.upTo(i + 1)
@@ -346,9 +352,9 @@ func TestDiscrepanciesOfAnOlderVersionAreCountedAgain(t *testing.T) {
 	reopen := func(again history.Replayer, older bool) int {
 		if older {
 			var s resumeState
-			past := fixture.Must(f.macFiles.readFile(stateName, &s))(t)
+			past := fixture.Must(f.macFiles.ReadFile(macstore.StateName, &s))(t)
 			s.Revision, s.LastDiscrepancy = 0, ledger.TxID{}
-			fixture.Check(t, f.macFiles.writeFile(stateName, &s, past))
+			fixture.Check(t, f.macFiles.WriteFile(macstore.StateName, &s, past))
 		}
 		o.Replay, o.Sources, o.ServiceCert = again, nil, r.file(t, "service_cert_0.pem")
 		f := openFollower(t, o)

@@ -9,6 +9,8 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/secret"
+	"concordat/node/tools/follow/internal/ledgerdir"
+	"concordat/node/tools/follow/memdir"
 	"concordat/tests/fixture"
 )
 
@@ -30,10 +32,10 @@ func manyFiles(t *testing.T, dir string, files uint64) {
 }
 
 func TestALongLedgerIsReadInWindows(t *testing.T) {
-	const files = 3*windowFiles + 7
+	const files = 3*ledgerdir.WindowFiles + 7
 	dir := t.TempDir()
-	m, folder := MemoryIn(dir), &Folder{Dirs: []string{filepath.Join(dir, ledgerFolder)}}
-	manyFiles(t, m.ledger, files)
+	m, folder := memdir.In(dir), &Folder{Dirs: []string{filepath.Join(dir, ledgerdir.Folder)}}
+	manyFiles(t, folder.Dirs[0], files)
 	walked := func(from ledger.Seqno) (next ledger.Seqno, err error) {
 		next = from
 		err = m.Walk()(from, func(e *ledger.Entry) error {
@@ -43,42 +45,27 @@ func TestALongLedgerIsReadInWindows(t *testing.T) {
 		})
 		return next, err
 	}
-	for _, from := range []ledger.Seqno{1, 2, 2*windowFiles + 1, 2 * files, 2*files + 1} {
+	for _, from := range []ledger.Seqno{1, 2, 2*ledgerdir.WindowFiles + 1, 2 * files, 2*files + 1} {
 		fixture.Equal(t, fixture.Must(walked(from))(t), 2*files+1, from)
 		next := from
 		for n := uint64(1); n > 0; next += n {
 			n = fixture.Must(chunk.CountEntries(fixture.Must(folder.Entries(t.Context(), next,
 				0))(t)))(t)
-			fixture.Equal(t, len(folder.mu.window.Chunks()) <= windowFiles+1, true, next)
+			fixture.Equal(t, len(folder.mu.window.Chunks()) <= ledgerdir.WindowFiles+1, true, next)
 		}
 		fixture.Equal(t, next, 2*files+1, from)
 	}
-	fixture.Equal(t, len(fixture.Must(folder.ledgerDirs().openTail())(t).Chunks()), tailFiles)
+	fixture.Equal(t, len(fixture.Must(folder.ledgerDirs().OpenTail())(t).Chunks()),
+		ledgerdir.TailFiles)
 
 	// A gap between two windows is no end.
-	gone := chunk.Name{First: 2*windowFiles + 3, Last: 2*windowFiles + 4, Committed: true}
-	fixture.Check(t, os.Remove(filepath.Join(m.ledger, gone.String())))
+	gone := chunk.Name{First: 2*ledgerdir.WindowFiles + 3, Last: 2*ledgerdir.WindowFiles + 4,
+		Committed: true}
+	fixture.Check(t, os.Remove(filepath.Join(folder.Dirs[0], gone.String())))
 	next, err := walked(1)
 	fixture.Fails(t, err, "lacks the entries from 131 to 132")
 	fixture.Equal(t, next, gone.First)
-	has := fixture.Must(contiguousEnd(m.ledger, rangeFrom(chunk.OS, 2*files)))(t)
+	has := fixture.Must(ledgerdir.ContiguousEnd(folder.Dirs[0],
+		ledgerdir.RangeFrom(chunk.OS, 2*files)))(t)
 	fixture.Equal(t, has, gone.First-1)
-}
-
-func TestACatalogKnowsOnlySomeFiles(t *testing.T) {
-	const files = maxCatalogNames + 2*windowFiles
-	c := &fileCatalog{dir: t.TempDir()}
-	name := func(i uint64) chunk.Name {
-		return chunk.Name{First: 2*i + 1, Last: 2*i + 2, Committed: true}
-	}
-	for i := range uint64(files) {
-		fixture.Write(t, filepath.Join(c.dir, name(i).String()), "")
-	}
-	for i := range uint64(2 * files) {
-		fixture.Equal(t, fixture.Must(c.findFile(i+1))(t), name(i/2))
-		fixture.Equal(t, len(c.names) <= maxCatalogNames, true)
-	}
-	fixture.Equal(t, fixture.Must(c.findFile(3))(t), name(1))
-	_, err := c.findFile(2*files + 1)
-	fixture.Fails(t, err, chunk.ErrNotFound)
 }

@@ -12,6 +12,7 @@ import (
 	"concordat/ledger/txtime"
 	"concordat/node/client"
 	"concordat/node/tools/follow/alert"
+	"concordat/node/tools/follow/verified"
 )
 
 // markInterval is the time between two questions for the service's commit.
@@ -53,13 +54,14 @@ func (r *statusReporter) markCommit(ctx context.Context) {
 	}
 	r.drift.markedAt = time.Now()
 	// A failure only delays the next mark. A silent service has an alert of its own.
-	_ = r.callAnyNode(ctx, keyID(head.Service), func(ctx context.Context, c *nodeConn) error {
-		committed, err := fetchConfirmedCommit(ctx, c.Client)
-		if err == nil {
-			r.drift.Mark(committed.Seqno, r.drift.markedAt.UnixMilli())
-		}
-		return err
-	})
+	_ = r.callAnyNode(ctx, verified.KeyID(head.Service),
+		func(ctx context.Context, c *nodeConn) error {
+			committed, err := fetchConfirmedCommit(ctx, c.Client)
+			if err == nil {
+				r.drift.Mark(committed.Seqno, r.drift.markedAt.UnixMilli())
+			}
+			return err
+		})
 }
 
 func fetchConfirmedCommit(ctx context.Context, c *client.Client) (ledger.TxID, error) {

@@ -9,31 +9,17 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/base/jsondoc"
 	"concordat/node/cluster/membership"
+	"concordat/node/tools/follow/verified"
 	"concordat/node/tools/recover/backup"
 )
 
-// Evidence is what the evidence of a node showed when the service began to trust it.
-type Evidence struct {
-	Node        string `json:"node_id"`
-	Format      string `json:"format"`
-	Measurement string `json:"measurement,omitempty"`
-	HostData    string `json:"host_data,omitempty"`
-	TCBStatus   string `json:"tcb_status,omitempty"`
-	Debug       bool   `json:"debug,omitempty"`
-	Fault       string `json:"fault,omitempty"` // why it does not verify
-	// FirmwareOnly means that the measurement is known not to cover the program.
-	FirmwareOnly bool `json:"firmware_only,omitempty"`
-	// FirmwareFlaws are those of AMD's firmware, such as the bulletins whose fixes it lacks.
-	FirmwareFlaws []string `json:"firmware_flaws,omitempty"`
-}
-
 // updateEvidence verifies the nodes that become trusted in the first of some entries, and forgets
 // those that no longer are. The entries reach to a signature.
-func (v *verifier) updateEvidence(entries []ledger.Entry) (found []Evidence) {
+func (v *verifier) updateEvidence(entries []ledger.Entry) (found []verified.Evidence) {
 	m, _ := entries[0].Public.Writes.Map(tables.NodesInfo)
 	for _, w := range m.Writes {
 		id := escape.Line(string(w.Key))
-		same := func(e Evidence) bool { return e.Node == id }
+		same := func(e verified.Evidence) bool { return e.Node == id }
 		var row tables.NodeInfo
 		if jsondoc.Unmarshal(w.Value, &row) != nil || row.Status != tables.NodeTrusted {
 			v.Evidence = slices.DeleteFunc(slices.Clone(v.Evidence), same)
@@ -46,12 +32,12 @@ func (v *verifier) updateEvidence(entries []ledger.Entry) (found []Evidence) {
 }
 
 func (v *verifier) verifyEvidence(id string, row *tables.NodeInfo,
-	entries []ledger.Entry) Evidence {
+	entries []ledger.Entry) verified.Evidence {
 	var at time.Time
 	for i, signs := 0, false; !signs; i++ {
 		at, signs = backup.SignedAt(&entries[i])
 	}
-	e := Evidence{Node: id, Format: escape.Line(string(row.QuoteInfo.Format))}
+	e := verified.Evidence{Node: id, Format: escape.Line(string(row.QuoteInfo.Format))}
 	c, err := v.opts.Verify(id, row, at)
 	if err != nil {
 		e.Fault = escape.Line(err.Error())

@@ -25,11 +25,15 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/witness"
 	"concordat/node/tools/follow/alert"
+	"concordat/node/tools/follow/internal/running"
+	"concordat/node/tools/follow/jsonfile"
+	"concordat/node/tools/follow/memdir"
+	"concordat/node/tools/follow/verified"
 )
 
 // exchangeResult is the result of one exchange.
 type exchangeResult struct {
-	peers  []*Peer
+	peers  []*memdir.Peer
 	alerts []alert.Alert
 	ahead  ledger.Seqno // the furthest root of this service
 }
@@ -69,21 +73,21 @@ func (x *rootExchange) exchangeRoots(ctx context.Context) {
 	trust := x.buildTrust(own, files)
 	for _, from := range slices.Sorted(maps.Keys(files)) {
 		t, r := trust, files[from]
-		if r.proof != nil && filepath.Dir(from) == x.memory.forksDir() {
+		if r.proof != nil && filepath.Dir(from) == x.memory.ForksDir() {
 			t = trustForProof(trust, r.proof)
 		}
 		if p := x.compareFile(own, from, r, t); p != nil {
 			x.recordPeer(c, p, own, t, from)
 		}
 	}
-	slices.SortStableFunc(c.peers, func(a, b *Peer) int { return peerRank(a) - peerRank(b) })
+	slices.SortStableFunc(c.peers, func(a, b *memdir.Peer) int { return peerRank(a) - peerRank(b) })
 	c.peers, x.files = c.peers[:min(len(c.peers), maxPeers)], files
 	x.lastExchange.Store(c)
 }
 
 // peerRank puts the files of strangers last.
-func peerRank(p *Peer) int {
-	if p.Finding == witness.UnknownSigner || p.Finding == Unreadable {
+func peerRank(p *memdir.Peer) int {
+	if p.Finding == witness.UnknownSigner || p.Finding == memdir.Unreadable {
 		return 1
 	}
 	return 0
@@ -101,7 +105,7 @@ func (c *exchangeResult) addError(location string, err error) {
 func (x *rootExchange) collectFiles(ctx context.Context, own *witness.Root,
 	c *exchangeResult) map[string]*peerFile {
 	files := map[string]*peerFile{}
-	forks := x.memory.forksDir()
+	forks := x.memory.ForksDir()
 	if err := x.readFolder(forks, own, files); !errors.Is(err, fs.ErrNotExist) {
 		c.addError(forks, err)
 	}
@@ -124,13 +128,13 @@ const maxFolderBytes = 8 << 20
 
 // readFolder adds the files of others in a folder.
 func (x *rootExchange) readFolder(dir string, own *witness.Root, files map[string]*peerFile) error {
-	list, err := listJSONFiles(dir, 1)
+	list, err := jsonfile.List(dir, 1)
 	left := maxFolderBytes
 	for _, file := range list {
 		if own.Member != "" && filepath.Dir(file) == filepath.Join(dir, own.Member) {
 			continue
 		}
-		text, errRead := readUpTo(file, witness.MaxFile)
+		text, errRead := jsonfile.ReadUpTo(file, witness.MaxFile)
 		left -= len(text)
 		if left < 0 {
 			return fmt.Errorf("its files have more than %d bytes: not all are read", maxFolderBytes)
@@ -146,13 +150,14 @@ func (x *rootExchange) publishRoot(shared string, own *witness.Root) error {
 		return nil
 	}
 	dir := filepath.Join(shared, own.Member)
-	if _, err := os.Stat(filepath.Join(dir, memoryRoot)); err == nil && x.published[shared] == own {
+	if _, err := os.Stat(filepath.Join(dir, memdir.RootFile)); err == nil &&
+		x.published[shared] == own {
 		return nil
 	}
 	if _, err := os.Stat(shared); err != nil { // a new one would be shared with no one
 		return err
 	}
-	err := replaceFile(dir, memoryRoot, own.Marshal())
+	err := jsonfile.Replace(dir, memdir.RootFile, own.Marshal())
 	if err == nil {
 		x.published[shared] = own
 	}
@@ -169,7 +174,7 @@ func (x *rootExchange) parseFile(from string, text []byte, err error) *peerFile 
 		return old
 	}
 	r := &peerFile{sum: sum}
-	if strings.HasPrefix(filepath.Base(from), forkPrefix) {
+	if strings.HasPrefix(filepath.Base(from), memdir.ForkPrefix) {
 		r.proof, r.err = witness.ParseProof(text)
 	} else {
 		r.root, r.err = witness.Parse(text)
@@ -186,7 +191,7 @@ var rootClient = &http.Client{
 
 // fetchRoot reads a root over HTTP.
 func fetchRoot(ctx context.Context, address string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
+	ctx, cancel := context.WithTimeout(ctx, running.ContactTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
@@ -206,7 +211,7 @@ func fetchRoot(ctx context.Context, address string) ([]byte, error) {
 // buildTrust returns what the verified ledger and the memory say about services, members and
 // losses.
 func (x *rootExchange) buildTrust(own *witness.Root, files map[string]*peerFile) *witness.Trust {
-	t := NewTrust(own)
+	t := memdir.NewTrust(own)
 	t.Followers = map[string]string{}
 	x.follower.State(func(tx *kv.Tx) {
 		tables.Members.EachReadable(tx, func(id string, m tables.MemberInfo) {
@@ -218,7 +223,7 @@ func (x *rootExchange) buildTrust(own *witness.Root, files map[string]*peerFile)
 			}
 		})
 		if cert, ok, _ := tables.PreviousIdentity.Get(tx); ok {
-			t.Services = append(t.Services, keyID([]byte(cert)))
+			t.Services = append(t.Services, verified.KeyID([]byte(cert)))
 		}
 	})
 	for _, s := range x.follower.view.Load().Services {
@@ -254,18 +259,18 @@ func trustForProof(now *witness.Trust, p *witness.Proof) *witness.Trust {
 
 // compareFile returns what a file shows, nil if the copy cannot tell just now.
 func (x *rootExchange) compareFile(own *witness.Root, from string, r *peerFile,
-	t *witness.Trust) *Peer {
-	p := &Peer{}
+	t *witness.Trust) *memdir.Peer {
+	p := &memdir.Peer{}
 	switch {
 	case r.err != nil:
-		p.Finding, p.Text = Unreadable, escape.Line(fmt.Sprintf("%.200v", r.err))
+		p.Finding, p.Text = memdir.Unreadable, escape.Line(fmt.Sprintf("%.200v", r.err))
 	case r.proof != nil:
-		p.applyProof(r.proof, t)
+		p.ApplyProof(r.proof, t)
 	case t.Knows(r.root) && x.isInCopy(r, own):
-		p = agreeingPeer(r.root)
+		p = memdir.AgreeingPeer(r.root)
 	default:
 		var err error
-		p, err = CompareRoots(own, r.root, x.copyEdges(), t)
+		p, err = memdir.CompareRoots(own, r.root, x.copyEdges(), t)
 		if err != nil {
 			return nil
 		}
@@ -285,10 +290,11 @@ func (x *rootExchange) isInCopy(r *peerFile, own *witness.Root) bool {
 }
 
 // recordPeer adds a peer to the result, and stores the proof of a fork.
-func (x *rootExchange) recordPeer(c *exchangeResult, p *Peer, own *witness.Root, t *witness.Trust,
+func (x *rootExchange) recordPeer(c *exchangeResult, p *memdir.Peer, own *witness.Root,
+	t *witness.Trust,
 	from string) {
-	c.ahead = max(c.ahead, p.seqno)
-	if p.proof == nil {
+	c.ahead = max(c.ahead, p.Seqno)
+	if p.ForkProof == nil {
 		kind := alert.OtherRoot
 		if p.Loss != nil && slices.Contains(p.Loss.Services(), own.Service) {
 			kind = alert.TurnedBack // others gave up what this follower has
@@ -298,12 +304,12 @@ func (x *rootExchange) recordPeer(c *exchangeResult, p *Peer, own *witness.Root,
 			member = p.Member
 		}
 		c.peers = append(c.peers, p)
-		if p.raisesAlert {
+		if p.RaisesAlert {
 			c.alerts = append(c.alerts, alert.New(kind, member, "%s: %s", p.From, p.Text))
 		}
 		return
 	}
-	name, dirs := proofName(p.proof, t), []string{x.memory.forksDir()}
+	name, dirs := proofName(p.ForkProof, t), []string{x.memory.ForksDir()}
 	if filepath.Dir(from) == dirs[0] {
 		name = filepath.Base(from)
 	}
@@ -312,7 +318,7 @@ func (x *rootExchange) recordPeer(c *exchangeResult, p *Peer, own *witness.Root,
 	}
 	p.Proof = filepath.Join(dirs[0], name)
 	for _, dir := range dirs {
-		c.addError(dir, writeProof(dir, name, p.proof, t))
+		c.addError(dir, writeProof(dir, name, p.ForkProof, t))
 	}
 	if from != p.Proof {
 		c.peers = append(c.peers, p)
@@ -331,12 +337,12 @@ func proofName(p *witness.Proof, t *witness.Trust) string {
 		}
 	}
 	slices.Sort(pair)
-	return forkPrefix + strings.Join(pair, "-") + ".json"
+	return memdir.ForkPrefix + strings.Join(pair, "-") + ".json"
 }
 
 // hasForkProof reports whether a file proves a fork.
 func hasForkProof(file string, t *witness.Trust) bool {
-	p, err := ReadUntrusted(file, witness.ParseProof)
+	p, err := jsonfile.Read(file, witness.ParseProof)
 	return err == nil && p.Judge(t).Finding == witness.Fork
 }
 
@@ -345,5 +351,5 @@ func writeProof(dir, name string, p *witness.Proof, t *witness.Trust) error {
 	if hasForkProof(filepath.Join(dir, name), t) {
 		return nil
 	}
-	return replaceFile(dir, name, p.Marshal())
+	return jsonfile.Replace(dir, name, p.Marshal())
 }

@@ -17,7 +17,10 @@ import (
 	"concordat/governance/history"
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/node/tools/follow/feed"
+	"concordat/node/tools/follow/internal/ledgercopy"
 	"concordat/node/tools/follow/internal/sourceplan"
+	"concordat/node/tools/follow/macstore"
 	"concordat/tests/fixture"
 )
 
@@ -104,7 +107,7 @@ func TestLostTransactionsStayLost(t *testing.T) {
 	kept := r.signs[2]
 	for _, killed := range []bool{false, true} {
 		o := r.options(t, r.node("old"))
-		f, aside := caughtUp(t, o), filepath.Join(o.Dir, asideFolder)
+		f, aside := caughtUp(t, o), filepath.Join(o.Dir, ledgercopy.AsideFolder)
 		if killed {
 			fixture.Write(t, aside, "in the way")
 		}
@@ -116,9 +119,9 @@ func TestLostTransactionsStayLost(t *testing.T) {
 		}
 		fixture.Equal(t, f.Head().ID, kept, killed)
 		fixture.Fails(t, f.CatchUp(t.Context()), "gave up", killed)
-		feed := parseFeed(t, printFeed(t, f, Feed{After: r.end()}), r.end().String())
-		if len(feed) != 1 || feed[0].Kind != kindLoss {
-			t.Errorf("%d lines after the loss", len(feed))
+		request := parseFeed(t, printFeed(t, f, feed.Request{After: r.end()}), r.end().String())
+		if len(request) != 1 || request[0].Kind != "loss" {
+			t.Errorf("%d lines after the loss", len(request))
 		}
 	}
 }
@@ -129,7 +132,7 @@ func TestALossOutlastsTheState(t *testing.T) {
 	o := r.options(t, r.node("old"))
 	f := caughtUp(t, o)
 	fixture.Check(t, errors.Join(f.applyLoss(t.Context(), r.signs[2].Seqno+1), f.Close()))
-	fixture.Check(t, os.Remove(filepath.Join(o.Dir, stateFolder, stateName)))
+	fixture.Check(t, os.Remove(filepath.Join(o.Dir, macstore.Folder, macstore.StateName)))
 	f = openFollower(t, o)
 	fixture.Fails(t, f.CatchUp(t.Context()), "gave up")
 	fixture.Equal(t, f.Head().ID, r.signs[2])
@@ -148,7 +151,7 @@ func TestALaterRecoveryBringsALossBack(t *testing.T) {
 	fixture.Check(t, f.CatchUp(t.Context()))
 	r.checkCopy(t, f)
 	f.crash()
-	fixture.Check(t, os.Remove(filepath.Join(o.Dir, stateFolder, stateName)))
+	fixture.Check(t, os.Remove(filepath.Join(o.Dir, macstore.Folder, macstore.StateName)))
 	r.checkCopy(t, openFollower(t, o))
 }
 

@@ -2,7 +2,6 @@ package follow
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
@@ -19,11 +18,13 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-	"unicode"
 
 	"concordat/ledger"
-	"concordat/ledger/audit"
 	"concordat/ledger/keys"
+	"concordat/node/tools/follow/feed"
+	"concordat/node/tools/follow/macstore"
+	"concordat/node/tools/follow/verified"
+	"concordat/node/tools/follow/webhook"
 	"concordat/tests/fixture"
 )
 
@@ -53,55 +54,12 @@ func parseFeed(t testing.TB, feed, after string) (list []feedLine) {
 	return list
 }
 
-func TestTheFormatOfLines(t *testing.T) {
-	id := func(seqno ledger.Seqno) ledger.TxID { return ledger.TxID{View: 2, Seqno: seqno} }
-	at := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
-	app := Transaction{ID: id(31), Time: at, secrets: &audit.Secrets{}}
-	app.Entry.Sealed = make([]byte, 90)
-	app.Entry.Public.Writes = ledger.WriteSet{{
-		Name:    "public:notes",
-		Writes:  []ledger.Write{{Key: []byte("1"), Value: []byte(`say "hi"`)}},
-		Removes: [][]byte{{2, 0, 0, 0}},
-	}}
-	var b []byte
-	b = Filter{}.appendLine(b, &app, id(30))
-	signature := Transaction{ID: id(32), Time: at, Root: ledger.Digest{0xab}}
-	b = Filter{}.appendLine(b, &signature, id(31))
-	b = Filter{Kinds: []string{kindApp}}.appendLine(b,
-		&Transaction{ID: id(30), Loss: &Loss{Kept: id(30), First: id(31), Last: id(32)}}, id(32))
-	spec := fixture.File(t, filepath.Join(fixture.Root(t), "docs", "spec", "feed.md"))
-	if !bytes.Contains(spec, b) {
-		t.Errorf("docs/spec/feed.md lacks these lines:\n%s", b)
-	}
-}
-
-// Any bytes come back from a line, which has only characters that print.
-func FuzzLine(f *testing.F) {
-	for _, s := range []string{"", "a\"\\\n", "\x00", "\xff", "\x1b[2J\u009b\u202e\U000e0041ü€😀\x7f"} {
-		f.Add([]byte(s))
-	}
-	f.Fuzz(func(t *testing.T, value []byte) {
-		tx := Transaction{ID: ledger.TxID{View: 2, Seqno: 3}, secrets: &audit.Secrets{}}
-		tx.Entry.Public.Writes = ledger.WriteSet{{
-			Name: string(value), Writes: []ledger.Write{{Value: value}},
-		}}
-		text := string(Filter{}.appendLine(nil, &tx, ledger.TxID{}))
-		w := parseFeed(t, text, "")[0].Tables[0].Writes[0]
-		if w.Value != nil {
-			w.Bytes = []byte(*w.Value)
-		}
-		fixture.Equal(t, string(w.Bytes), string(value))
-		fixture.Equal(t, strings.IndexFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }),
-			len(text)-1)
-	})
-}
-
 func TestFiltersAndSentences(t *testing.T) {
 	r := loadRecording(t, "solo_js")
 	f := caughtUp(t, r.options(t, r.node("node")))
 	count := 0
-	for _, kind := range []string{kindApp, kindGovernance, kindService, kindSignature} {
-		list := parseFeed(t, printFeed(t, f, Feed{Filter: Filter{Kinds: []string{kind}}}), "")
+	for _, kind := range []string{"app", "governance", "service", "signature"} {
+		list := parseFeed(t, printFeed(t, f, feed.Request{Kinds: []string{kind}}), "")
 		if count += len(list); len(list) == 0 ||
 			slices.ContainsFunc(list, func(l feedLine) bool { return l.Kind != kind }) {
 			t.Errorf("%s: %+v", kind, list)
@@ -109,8 +67,8 @@ func TestFiltersAndSentences(t *testing.T) {
 	}
 	fixture.Equal(t, count, int(r.end().Seqno))
 	var says []string
-	members := Filter{Tables: []string{"public:ccf.gov.members.cert*"}}
-	for _, l := range parseFeed(t, printFeed(t, f, Feed{Filter: members}), "") {
+	members := feed.Filter{Tables: []string{"public:ccf.gov.members.cert*"}}
+	for _, l := range parseFeed(t, printFeed(t, f, feed.Request{Filter: members}), "") {
 		fixture.Equal(t, len(l.Tables), 1)
 		fixture.Equal(t, l.Tables[0].Name, "public:ccf.gov.members.certs")
 		says = append(says, l.Says...)
@@ -122,7 +80,7 @@ func TestFiltersAndSentences(t *testing.T) {
 			t.Errorf("%q is not among %q", want, says)
 		}
 	}
-	fixture.Fails(t, Filter{Kinds: []string{"apps"}}.Validate(), "want app, governance")
+	fixture.Fails(t, feed.Filter{Kinds: []string{"apps"}}.Validate(), "want app, governance")
 }
 
 // Private rows are told across rekeys and recoveries, also after a restart. With too few keys the
@@ -132,7 +90,7 @@ func TestPrivateRows(t *testing.T) {
 	node := r.node("node")
 	node.entriesPerResponse = 7
 	o := r.options(t, node)
-	private := Feed{Filter: Filter{Tables: []string{"records"}}}
+	private := feed.Request{Filter: feed.Filter{Tables: []string{"records"}}}
 	var shut []feedLine
 	for i := range 3 {
 		f := caughtUp(t, o)
@@ -159,13 +117,15 @@ func TestResumingAfterAnyTransaction(t *testing.T) {
 	node := r.node("node")
 	node.entriesPerResponse = 4
 	f := caughtUp(t, r.options(t, node))
-	whole := printFeed(t, f, Feed{})
+	whole := printFeed(t, f, feed.Request{})
 	lines := slices.Collect(strings.Lines(whole))
 	for i, l := range parseFeed(t, whole, "") {
 		id := fixture.Must(ledger.ParseTxID(l.ID))(t)
-		fixture.Equal(t, printFeed(t, f, Feed{After: id}), strings.Join(lines[i+1:], ""), id)
+		fixture.Equal(t, printFeed(t, f, feed.Request{After: id}), strings.Join(lines[i+1:], ""),
+			id)
 		id.View++
-		fixture.Fails(t, f.Print(t.Context(), io.Discard, Feed{After: id}), ErrUnknown)
+		fixture.Fails(t, f.Feeds().Print(t.Context(), io.Discard, feed.Request{After: id}),
+			verified.ErrUnknown)
 	}
 }
 
@@ -173,19 +133,19 @@ func TestResumingAfterAnyTransaction(t *testing.T) {
 func TestAFeedInAFile(t *testing.T) {
 	r := loadRecording(t, "rollback_trio")
 	f := caughtUp(t, r.options(t, r.node("node")))
-	whole, name := printFeed(t, f, Feed{}), ""
+	whole, name := printFeed(t, f, feed.Request{}), ""
 	first := strings.Index(whole, "\n")
 	for _, size := range []int{0, 3, 70, first, first + 1, first + 2, len(whole) - 1, len(whole)} {
 		name = filepath.Join(t.TempDir(), "feed") // an emptied file would count as rotated
 		fixture.Write(t, name, whole[:size])
-		fixture.Check(t, f.Append(t.Context(), name, Feed{}))
+		fixture.Check(t, f.Feeds().Append(t.Context(), name, feed.Request{}))
 		fixture.Equal(t, string(fixture.File(t, name)) == whole, true, size)
 	}
 	for text, want := range map[string]error{
-		"my notes": errNoFeed, "my\nnotes": errNoFeed, "\n": errNoFeed, `{"id":"9.3"}` + "\n": ErrUnknown,
+		"my notes": feed.ErrNoFeed, "my\nnotes": feed.ErrNoFeed, "\n": feed.ErrNoFeed, `{"id":"9.3"}` + "\n": verified.ErrUnknown,
 	} {
 		fixture.Write(t, name, text)
-		fixture.Fails(t, f.Append(t.Context(), name, Feed{}), want, text)
+		fixture.Fails(t, f.Feeds().Append(t.Context(), name, feed.Request{}), want, text)
 		fixture.Equal(t, string(fixture.File(t, name)), text)
 	}
 }
@@ -195,18 +155,18 @@ func TestAFeedInAFile(t *testing.T) {
 func TestAFileIsToldOfALossOnce(t *testing.T) {
 	r := loadRecording(t, "rollback_trio")
 	f, name := caughtUp(t, r.options(t, r.node("node"))), filepath.Join(t.TempDir(), "feed")
-	whole, kept := printFeed(t, f, Feed{}), r.signs[2]
+	whole, kept := printFeed(t, f, feed.Request{}), r.signs[2]
 	first := ledger.TxID{View: kept.View, Seqno: kept.Seqno + 1}
-	f.verifier.Losses = []Loss{{Kept: kept, First: first, Last: r.end()}}
+	f.verifier.Losses = []verified.Loss{{Kept: kept, First: first, Last: r.end()}}
 	f.verifier.publishHead()
 	f.publishEnd()
-	told := printFeed(t, f, Feed{After: r.end()})
-	fixture.Equal(t, parseFeed(t, told, r.end().String())[0].Kind, kindLoss, "an id alone")
+	told := printFeed(t, f, feed.Request{After: r.end()})
+	fixture.Equal(t, parseFeed(t, told, r.end().String())[0].Kind, "loss", "an id alone")
 	old := strings.ReplaceAll(whole, `"signed_at":"2`, `"signed_at":"1`)
 	for has, want := range map[string]string{whole: whole, old: old + told} {
 		fixture.Write(t, name, has)
 		for range 2 {
-			fixture.Check(t, f.Append(t.Context(), name, Feed{}))
+			fixture.Check(t, f.Feeds().Append(t.Context(), name, feed.Request{}))
 			fixture.Equal(t, string(fixture.File(t, name)) == want, true, has == old)
 		}
 	}
@@ -218,7 +178,7 @@ func TestEvents(t *testing.T) {
 	f, l := openFollower(t, r.options(t, node)), fixture.Must(Listen("127.0.0.1:0"))(t)
 	runInBackground(t, f.Run)
 	runInBackground(t, func(ctx context.Context) error {
-		return Serve(ctx, l, f.Routes([]byte("token")))
+		return Serve(ctx, l, f.Feeds().Routes([]byte("token")))
 	})
 	fixture.Must(f.Wait(t.Context(), 0))(t)
 	get := func(query, name, value string) *http.Response {
@@ -244,7 +204,7 @@ func TestEvents(t *testing.T) {
 	events := bufio.NewReader(get("?after=2.2", "Last-Event-ID", "2.1").Body)
 	node.upTo(len(r.signs))
 	for _, text := range lines[1:] {
-		id, _ := parseLineID([]byte(text))
+		id, _ := feed.ParseLineID([]byte(text))
 		fixture.Equal(t, readEvent(t, events), "id: "+string(id)+"\ndata: "+text)
 	}
 	if got := readEvent(t, later); !strings.HasPrefix(got, "event: refused\ndata: refused: 7.9: ") {
@@ -312,10 +272,10 @@ func (h *hookReceiver) set(down, deaf bool) (got string, requests int) {
 	return h.got, h.requests
 }
 
-func (h *hookReceiver) hook(address string) *Hook {
+func (h *hookReceiver) hook(address string) *webhook.Hook {
 	secret := "whsec_" + base64.StdEncoding.EncodeToString(hookSecret) + "\n"
-	hook := fixture.Must(NewHook(address, []byte(secret)))(h.t)
-	hook.client.Transport = h
+	hook := fixture.Must(webhook.New(address, []byte(secret)))(h.t)
+	hook.Client.Transport = h
 	return hook
 }
 
@@ -329,10 +289,10 @@ func TestAWebhookThatIsDown(t *testing.T) {
 		f := caughtUp(t, r.options(t, node))
 		dead, live := &hookReceiver{t: t, down: true}, &hookReceiver{t: t}
 		runInBackground(t, func(ctx context.Context) error {
-			return f.Post(ctx, dead.hook("https://dead.example/secret-path"), Feed{})
+			return dead.hook("https://dead.example/secret-path").Post(ctx, f.Feeds(), feed.Request{})
 		})
 		time.Sleep(time.Hour)
-		fixture.Check(t, f.Post(t.Context(), live.hook("https://live.example"), Feed{}))
+		fixture.Check(t, live.hook("https://live.example").Post(t.Context(), f.Feeds(), feed.Request{}))
 		fixture.Equal(t, live.got, want)
 		fixture.Equal(t, live.requests, 1, "requests to catch up")
 		time.Sleep(23 * time.Hour)
@@ -358,33 +318,16 @@ func TestAWebhookAfterARestart(t *testing.T) {
 	for i := range r.signs {
 		node.upTo(i + 1)
 		f, before := caughtUp(t, o), h.requests
-		fixture.Check(t, f.Post(t.Context(), h.hook("https://hook.example"), Feed{}))
+		fixture.Check(t, h.hook("https://hook.example").Post(t.Context(), f.Feeds(), feed.Request{}))
 		fixture.Equal(t, h.requests, before+1)
 		if f.crash(); i == 3 { // the webhook gets everything again, and is told so
 			flipBit(t,
-				fixture.Must(filepath.Glob(filepath.Join(o.Dir, stateFolder, "hook-*")))(t)[0])
+				fixture.Must(filepath.Glob(filepath.Join(o.Dir, macstore.Folder, "hook-*")))(t)[0])
 			f = caughtUp(t, o)
-			fixture.Check(t, f.Post(t.Context(), h.hook("https://hook.example"), Feed{}))
+			fixture.Check(t, h.hook("https://hook.example").Post(t.Context(), f.Feeds(), feed.Request{}))
 			fixture.Equal(t, h.requests, before+2)
 			f.crash()
 		}
 	}
 	fixture.Equal(t, h.got, r.wholeFeed(t))
-}
-
-func TestAddressesOfWebhooks(t *testing.T) {
-	for _, address := range []string{"http://hook.example/secret", "ftp://127.0.0.1", "secret", "https://"} {
-		_, err := NewHook(address, hookSecret)
-		if !fixture.ErrorContains(err, "must begin with https://") ||
-			fixture.ErrorContains(err, "secret") {
-			t.Errorf("%s: %v", address, err)
-		}
-	}
-	_, err := NewHook("https://hook.example", []byte("short"))
-	fixture.Fails(t, err, "at least 24 bytes")
-	s := httptest.NewServer(http.RedirectHandler("/elsewhere", http.StatusTemporaryRedirect))
-	defer s.Close()
-	hook := fixture.Must(NewHook(s.URL, hookSecret))(t)
-	fixture.Fails(t, hook.postLines(t.Context(), []byte(lineStart+`2.1"}`), ledger.TxID{}, false),
-		"it answered 307")
 }

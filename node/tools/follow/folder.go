@@ -11,6 +11,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/reader"
 	"concordat/ledger/receipt"
+	"concordat/node/tools/follow/internal/ledgerdir"
 )
 
 // Folder is a ledger in folders of this machine, to which a node may still write.
@@ -22,7 +23,7 @@ type Folder struct {
 
 	mu struct {
 		sync.Mutex
-		window *fileWindow // that was read last
+		window *ledgerdir.Window // that was read last
 		listed time.Time
 	}
 }
@@ -36,18 +37,20 @@ const (
 
 func (f *Folder) String() string { return strings.Join(f.Dirs, ",") }
 
-func (f *Folder) ledgerDirs() ledgerDirs { return ledgerDirs{f.Dirs, !f.Uncommitted} }
+func (f *Folder) ledgerDirs() ledgerdir.Dirs {
+	return ledgerdir.Dirs{Paths: f.Dirs, CommittedOnly: !f.Uncommitted}
+}
 
-// windowAt returns files from a seqno on. It reads the folders again unless they were known to have
+// WindowAt returns files from a seqno on. It reads the folders again unless they were known to have
 // it, or did not have it a moment ago.
-func (f *Folder) windowAt(seqno ledger.Seqno) (*fileWindow, error) {
+func (f *Folder) windowAt(seqno ledger.Seqno) (*ledgerdir.Window, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if w := f.mu.window; w != nil && seqno >= w.from &&
-		(seqno <= w.Last() || !w.more && time.Since(f.mu.listed) < listInterval) {
+	if w := f.mu.window; w != nil && seqno >= w.From &&
+		(seqno <= w.Last() || !w.More && time.Since(f.mu.listed) < listInterval) {
 		return w, nil
 	}
-	w, err := f.ledgerDirs().windowAt(seqno)
+	w, err := f.ledgerDirs().WindowAt(seqno)
 	if err == nil {
 		f.mu.window, f.mu.listed = w, time.Now()
 	}
@@ -65,7 +68,7 @@ func (f *Folder) invalidateWindow(err error) error {
 
 // Claim implements Source.
 func (f *Folder) Claim(context.Context) (Claim, error) {
-	d, err := f.ledgerDirs().openTail()
+	d, err := f.ledgerDirs().OpenTail()
 	if err != nil {
 		return Claim{}, err
 	}
@@ -88,7 +91,7 @@ var errResponseFull = errors.New("enough")
 func (f *Folder) Entries(ctx context.Context, from ledger.Seqno, _ int) (run []byte, err error) {
 	w, err := f.windowAt(from)
 	if err == nil {
-		err = w.checkNoGap(from)
+		err = w.CheckNoGap(from)
 	}
 	if err != nil {
 		return nil, f.invalidateWindow(err)

@@ -8,9 +8,12 @@
 // one or the follower. Syncs run in the background, so that consumers do not wait for them. One
 // more goroutine for each source probes it and compares it with the copy.
 //
-// Package internal/core decides which source is read, for how long, and which fault each one has.
-// This package does the I/O and the audit for it: run.go and probe.go feed it, and session.go
+// Package internal/sourceplan decides which source is read, for how long, and which fault each one
+// has. This package does the I/O and the audit for it: run.go and probe.go feed it, and session.go
 // reads.
+//
+// A Watcher runs beside the follower, and writes what it remembers to package memdir, where package
+// guard reads it. Packages feed and webhook deliver the verified transactions to consumers.
 //
 // The folder:
 //
@@ -45,16 +48,15 @@ import (
 	"concordat/ledger/witness"
 	"concordat/node/attest"
 	"concordat/node/host/outputs"
+	"concordat/node/tools/follow/internal/ledgercopy"
+	"concordat/node/tools/follow/internal/ledgerdir"
+	"concordat/node/tools/follow/macstore"
+	"concordat/node/tools/follow/memdir"
+	"concordat/node/tools/follow/verified"
 )
 
-// Names in the folder.
-const (
-	ledgerFolder = "ledger"
-	stateFolder  = "follow"
-	asideFolder  = "aside"
-	lockName     = "lock"
-	certName     = "service_cert.pem"
-)
+// certName is the file with the certificate of the service that signed last.
+const certName = "service_cert.pem"
 
 // DefaultMaxUnsigned is the default of Options.MaxUnsigned: the largest transaction that a node
 // accepts, with the rest of its segment.
@@ -95,29 +97,18 @@ type Options struct {
 	Log *slog.Logger
 }
 
-// Signature is a verified signature transaction.
-type Signature struct {
-	ID   ledger.TxID
-	Root ledger.Digest // the signed one, over all entries before ID
-	Time time.Time     // zero in ledgers of CCF before 5
-	// Entry is the transaction. No root covers the newest one yet, so its flags, its tag and the
-	// form of its ECDSA values may still be replaced.
-	Entry   []byte
-	Service []byte // the PEM certificate of the service that signed
-}
-
 // Follower follows one ledger. One goroutine calls Run or CatchUp, and then Close. Any goroutine
 // may call the other methods.
 type Follower struct {
 	opts      Options
 	lock      *os.File
-	macFiles  macStore
+	macFiles  macstore.Store
 	sources   []*trackedSource
-	verifier  *verifier                    // owned by the goroutine of Run
-	view      atomic.Pointer[verifiedView] // written by that goroutine
-	writing   atomic.Bool                  // that goroutine is storing a batch, and reads no source
-	savedHead atomic.Pointer[Signature]    // the head of the saved state
-	retrying  atomic.Int32                 // goroutines that wait in waitToRetry
+	verifier  *verifier                          // owned by the goroutine of Run
+	view      atomic.Pointer[verifiedView]       // written by that goroutine
+	writing   atomic.Bool                        // it stores a batch, and reads no source
+	savedHead atomic.Pointer[verified.Signature] // the head of the saved state
+	retrying  atomic.Int32                       // goroutines that wait in waitToRetry
 
 	allSources      atomic.Pointer[[]*trackedSource] // with the learnt ones; written by Run
 	addresses       atomic.Pointer[nodeAddresses]    // the cache of readAddresses
@@ -136,7 +127,7 @@ type Follower struct {
 // verifiedView is what the follower has verified at one moment. It does not change.
 type verifiedView struct {
 	resumeState // Signed is nil if nothing is verified
-	store       *ledgerCopy
+	store       *ledgercopy.Copy
 	history     *history.Reader
 	secrets     *audit.Secrets
 	since       time.Time     // when the follower came to this head
@@ -159,8 +150,8 @@ func Open(ctx context.Context, o Options) (*Follower, error) {
 	if _, err := keys.ParseCertsPEM(o.ServiceCert); err != nil {
 		return nil, fmt.Errorf("the service's certificate: %w", err)
 	}
-	if len(o.MACKey) < minKeyBytes {
-		return nil, fmt.Errorf("the key for sealing must have at least %d bytes", minKeyBytes)
+	if len(o.MACKey) < macstore.MinKeyBytes {
+		return nil, fmt.Errorf("the key for sealing must have at least %d bytes", macstore.MinKeyBytes)
 	}
 	o.MaxUnsigned = cmp.Or(o.MaxUnsigned, DefaultMaxUnsigned)
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
@@ -170,15 +161,15 @@ func Open(ctx context.Context, o Options) (*Follower, error) {
 	if o.FS == nil {
 		o.FS = chunk.OS
 	}
-	f := &Follower{opts: o, macFiles: macStore{o.Dir, o.MACKey}}
+	f := &Follower{opts: o, macFiles: macstore.New(o.Dir, o.MACKey)}
 	for _, s := range o.Sources {
 		f.sources = append(f.sources, newTrackedSource(s))
 	}
-	root, err := MemoryIn(o.Dir).rootWithCheckpoints()
+	root, err := memdir.In(o.Dir).RootWithCheckpoints()
 	if err == nil {
 		f.addCheckpoints(root.Checkpoints()...)
 	} else if !errors.Is(err, os.ErrNotExist) {
-		return nil, damagedMemoryError(err)
+		return nil, memdir.DamagedMemoryError(err)
 	}
 	f.lock, err = lockFolder(o.Dir)
 	if err != nil {
@@ -194,7 +185,7 @@ func Open(ctx context.Context, o Options) (*Follower, error) {
 
 // IsRunning reports whether a follower works in a folder now.
 func IsRunning(dir string) bool {
-	file, err := os.Open(filepath.Join(dir, stateFolder, lockName))
+	file, err := os.Open(filepath.Join(dir, macstore.Folder, macstore.LockName))
 	if err != nil {
 		return false
 	}
@@ -204,15 +195,15 @@ func IsRunning(dir string) bool {
 
 // lockFolder locks a folder. It refuses one in which another program keeps a ledger.
 func lockFolder(dir string) (*os.File, error) {
-	own := filepath.Join(dir, stateFolder)
-	names, _ := foreign.ReadDir(filepath.Join(dir, ledgerFolder)) // other errors show later
+	own := filepath.Join(dir, macstore.Folder)
+	names, _ := foreign.ReadDir(filepath.Join(dir, ledgerdir.Folder)) // other errors show later
 	if _, err := os.Stat(own); err != nil && len(names) > 0 {
 		return nil, fmt.Errorf("%s has a ledger that no follower wrote: follow that ledger as a source, into another folder", dir)
 	}
 	if err := os.MkdirAll(own, 0o755); err != nil {
 		return nil, err
 	}
-	file, err := os.OpenFile(filepath.Join(own, lockName), os.O_RDWR|os.O_CREATE, 0o600)
+	file, err := os.OpenFile(filepath.Join(own, macstore.LockName), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err
 	}
@@ -224,19 +215,19 @@ func lockFolder(dir string) (*os.File, error) {
 
 // Close saves the state and unlocks the folder. Readers must have ended.
 func (f *Follower) Close() error {
-	return errors.Join(f.verifier.saveState(), f.verifier.store.close(), f.lock.Close())
+	return errors.Join(f.verifier.saveState(), f.verifier.store.Close(), f.lock.Close())
 }
 
 // Ledger returns the folder with the ledger files. They reach to the head.
-func (f *Follower) Ledger() string { return filepath.Join(f.opts.Dir, ledgerFolder) }
+func (f *Follower) Ledger() string { return filepath.Join(f.opts.Dir, ledgerdir.Folder) }
 
 // Head returns the newest verified signature, nil if there is none. It goes back only after a loss
 // that the organisation accepted.
-func (f *Follower) Head() *Signature { return f.view.Load().Signed }
+func (f *Follower) Head() *verified.Signature { return f.view.Load().Signed }
 
 // durableHead returns the head if the next start will keep it without a source, else nil. The files
 // alone do not prove the route of a lookahead, so there only a saved head is durable.
-func (f *Follower) durableHead() *Signature {
+func (f *Follower) durableHead() *verified.Signature {
 	if v := f.view.Load(); v.Goal == nil || v.Signed == f.savedHead.Load() {
 		return v.Signed
 	}
@@ -244,7 +235,7 @@ func (f *Follower) durableHead() *Signature {
 }
 
 // Wait returns the head once it is after a seqno.
-func (f *Follower) Wait(ctx context.Context, after ledger.Seqno) (*Signature, error) {
+func (f *Follower) Wait(ctx context.Context, after ledger.Seqno) (*verified.Signature, error) {
 	for {
 		v := f.view.Load()
 		if v.headSeqno() > after {

@@ -26,6 +26,10 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/node/attest"
+	"concordat/node/tools/follow/feed"
+	"concordat/node/tools/follow/internal/ledgercopy"
+	"concordat/node/tools/follow/internal/ledgerdir"
+	"concordat/node/tools/follow/macstore"
 	"concordat/tests/fixture"
 )
 
@@ -48,7 +52,7 @@ func TestLedgersOfCCF(t *testing.T) {
 			if !report.OK() || report.SignedRoot != f.Head().Root {
 				t.Error(report.Summary())
 			}
-			fixture.Equal(t, strings.Count(printFeed(t, f, Feed{}), "\n"), int(r.end().Seqno))
+			fixture.Equal(t, strings.Count(printFeed(t, f, feed.Request{}), "\n"), int(r.end().Seqno))
 			fixture.Equal(t, f.Progress().Discrepancies, 0)
 		})
 	}
@@ -65,7 +69,8 @@ func TestForgedLedgersAreRefused(t *testing.T) {
 	for _, forged := range fixture.ForgedLedgers(t) {
 		dir, _ := forged.Folders(t)
 		f := openFollower(t, Options{
-			Dir: t.TempDir(), ServiceCert: forged.ServiceCert, MACKey: make([]byte, minKeyBytes),
+			Dir: t.TempDir(), ServiceCert: forged.ServiceCert,
+			MACKey:  make([]byte, macstore.MinKeyBytes),
 			Sources: []Source{&Folder{Dirs: []string{dir}, Uncommitted: true}},
 		})
 		fixture.Fails(t, f.CatchUp(t.Context()), ErrRefused, forged.Name)
@@ -85,7 +90,7 @@ func TestResumingAcrossRecoveries(t *testing.T) {
 	node := r.node("node")
 	o := r.options(t, node)
 	o.ServiceCert, o.Replay = r.file(t, "service_cert_0.pem"), newReplayer(t)
-	want, waited := printFeed(t, caughtUp(t, o), Feed{}), 0
+	want, waited := printFeed(t, caughtUp(t, o), feed.Request{}), 0
 	o.Dir = t.TempDir()
 	for i := range r.signs {
 		node.upTo(i + 1)
@@ -107,12 +112,12 @@ func TestResumingAcrossRecoveries(t *testing.T) {
 	}
 	f := caughtUp(t, o)
 	r.checkCopy(t, f)
-	fixture.Equal(t, printFeed(t, f, Feed{}), want)
+	fixture.Equal(t, printFeed(t, f, feed.Request{}), want)
 	fixture.Equal(t, string(f.Head().Service), string(r.file(t, "service_cert.pem")))
 	if waited < 2 {
 		t.Errorf("it waited for members %d times", waited)
 	}
-	for _, n := range fixture.Must(selectChunks(namesPerPass, oldestFirst,
+	for _, n := range fixture.Must(ledgerdir.Select(ledgerdir.NamesPerPass, ledgerdir.OldestFirst,
 		func(chunk.Name) bool { return true }, filepath.Join(r.dir, "ledger")))(t) {
 		fixture.Equal(t, string(fixture.File(t, filepath.Join(f.Ledger(), n.String()))),
 			string(fixture.File(t, filepath.Join(r.dir, "ledger", n.String()))), n)
@@ -191,7 +196,7 @@ func TestKilledAtAnyPoint(t *testing.T) {
 		o.FS = &faultyDisk{FS: chunk.OS}
 		f = caughtUp(t, o)
 		r.checkCopy(t, f)
-		fixture.Equal(t, printFeed(t, f, Feed{}), want, dies)
+		fixture.Equal(t, printFeed(t, f, feed.Request{}), want, dies)
 	}
 }
 
@@ -208,7 +213,7 @@ func TestAForgingNodeAndAnHonestNode(t *testing.T) {
 		fixture.Fails(t, f.CatchUp(t.Context()), ErrRefused, seqno, at)
 		fixture.Equal(t, sourceFaultKind(f, "honest"), "", seqno, at)
 		r.checkCopy(t, f)
-		fixture.Equal(t, printFeed(t, f, Feed{}), want, seqno, at)
+		fixture.Equal(t, printFeed(t, f, feed.Request{}), want, seqno, at)
 	}
 }
 
@@ -226,7 +231,7 @@ func TestAForgeryInTheNewestSignature(t *testing.T) {
 				fixture.Equal(t, at[1] == before && sourceFaultKind(f, "liar") == Lies, true, err)
 			}
 			r.checkCopy(t, f)
-			fixture.Equal(t, printFeed(t, f, Feed{}), want, sign, at)
+			fixture.Equal(t, printFeed(t, f, feed.Request{}), want, sign, at)
 		}
 	}
 }
@@ -345,7 +350,7 @@ func TestAForeignLedgerIsNotKept(t *testing.T) {
 	f := openFollower(t, r.options(t, loadRecording(t, "recover_twice_log").node("other")))
 	fixture.Fails(t, f.CatchUp(t.Context()), "the certificate given is of service")
 	fixture.Equal(t, sourceFaultKind(f, "other"), Foreign)
-	fixture.Equal(t, printFeed(t, f, Feed{}), "")
+	fixture.Equal(t, printFeed(t, f, feed.Request{}), "")
 	fixture.Equal(t, len(fixture.Must(os.ReadDir(f.Ledger()))(t)), 0)
 }
 
@@ -375,7 +380,7 @@ func TestAFullDiskAndAWrongClock(t *testing.T) {
 		fixture.Equal(t, f.Progress().BlockedBy, "")
 		r.checkCopy(t, f)
 		f.publishEnd()
-		fixture.Equal(t, printFeed(t, f, Feed{}), want)
+		fixture.Equal(t, printFeed(t, f, feed.Request{}), want)
 	})
 }
 
@@ -400,13 +405,13 @@ func TestOneFollowerForAFolder(t *testing.T) {
 	fixture.Fails(t, err, "another follower uses")
 	fixture.Check(t, f.Close())
 
-	fixture.Check(t, os.Remove(filepath.Join(o.Dir, stateFolder, stateName)))
+	fixture.Check(t, os.Remove(filepath.Join(o.Dir, macstore.Folder, macstore.StateName)))
 	other := o
 	other.ServiceCert = loadRecording(t, "trio_log").file(t, "service_cert.pem")
 	_, err = Open(t.Context(), other)
 	fixture.Fails(t, err, "follow into another folder")
 
-	fixture.Check(t, os.RemoveAll(filepath.Join(o.Dir, stateFolder)))
+	fixture.Check(t, os.RemoveAll(filepath.Join(o.Dir, macstore.Folder)))
 	_, err = Open(t.Context(), o)
 	fixture.Fails(t, err, "a ledger that no follower wrote")
 }
@@ -435,13 +440,14 @@ func TestChangedFilesOfTheFollower(t *testing.T) {
 		var got strings.Builder
 		f, err := Open(t.Context(), o)
 		if err == nil {
-			err = errors.Join(f.CatchUp(t.Context()), f.Print(t.Context(), &got, Feed{}), f.Close())
+			err = errors.Join(f.CatchUp(t.Context()),
+				f.Feeds().Print(t.Context(), &got, feed.Request{}), f.Close())
 		}
 		if !strings.HasPrefix(want, got.String()) {
 			t.Errorf("%s: the feed has other lines", c.file)
 		}
 		if !c.heals {
-			state := filepath.Join(o.Dir, stateFolder, stateName)
+			state := filepath.Join(o.Dir, macstore.Folder, macstore.StateName)
 			fixture.Fails(t, err, ErrRefused, c.file)
 			fixture.Fails(t, err, "remove "+state, c.file)
 			err = os.Remove(state)
@@ -449,10 +455,10 @@ func TestChangedFilesOfTheFollower(t *testing.T) {
 		fixture.Check(t, err)
 		f = caughtUp(t, o)
 		r.checkCopy(t, f)
-		fixture.Equal(t, printFeed(t, f, Feed{}), want, c.file)
+		fixture.Equal(t, printFeed(t, f, feed.Request{}), want, c.file)
 		fixture.Equal(t, string(fixture.File(t, filepath.Join(o.Dir, certName))),
 			string(f.Head().Service))
-		aside, _ := filepath.Glob(filepath.Join(o.Dir, asideFolder, "*", "ledger_171"))
+		aside, _ := filepath.Glob(filepath.Join(o.Dir, ledgercopy.AsideFolder, "*", "ledger_171"))
 		fixture.Equal(t, len(aside) == 1, strings.HasPrefix(c.file, "ledger/"), c.file, "is aside")
 	}
 }
@@ -467,7 +473,7 @@ func TestEvidenceOfNodes(t *testing.T) {
 		return &attest.Claims{Measurement: "code"}, nil
 	}
 	f := caughtUp(t, o)
-	feed := printFeed(t, f, Feed{})
+	feed := printFeed(t, f, feed.Request{})
 	fixture.Equal(t, strings.Count(feed, `"fault":"weak"`), 1)
 	fixture.Equal(t, strings.Count(feed, `"measurement":"code"`), len(asked)-1)
 	trusted := 0

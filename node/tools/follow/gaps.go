@@ -3,13 +3,7 @@
 
 package follow
 
-import (
-	"errors"
-	"fmt"
-	"time"
-
-	"concordat/ledger/chunk"
-)
+import "time"
 
 const (
 	// A listing is followed by a pause of minGapInterval, and of pausesPerListing times its length.
@@ -28,12 +22,7 @@ type gapFinder struct {
 // check returns an error while the copy has a gap.
 func (g *gapFinder) check(v *verifiedView) error {
 	if began := time.Now(); v.store != nil && v.headSeqno() > 0 && began.After(g.dueAt) {
-		s := v.store
-		g.beforeLast, g.last = g.last, nil
-		_, err := s.findLastSeqno(rangeFrom(s.fs, v.headSeqno()-1))
-		if errors.Is(err, chunk.ErrGap) {
-			g.last = fmt.Errorf("%w: %s", err, s.repairAdvice())
-		}
+		g.beforeLast, g.last = g.last, v.store.FindGap(v.headSeqno())
 		g.dueAt = time.Now().Add(minGapInterval + pausesPerListing*time.Since(began))
 	}
 	if g.beforeLast == nil {

@@ -9,17 +9,18 @@ import (
 
 	"concordat/ledger/witness"
 	"concordat/node/client"
+	"concordat/node/tools/follow/guard"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )
 
 // newGuardAt returns the guard of a member without a follower.
-func newGuardAt(t *testing.T, node http.HandlerFunc) *Guard {
+func newGuardAt(t *testing.T, node http.HandlerFunc) *guard.Guard {
 	flags := pki.Flags(t, node)
 	cert := fixture.File(t, flags[3])
 	c := fixture.Must(client.New(client.Options{URL: flags[1], ServiceCert: cert}))(t)
 	t.Cleanup(c.Close)
-	return &Guard{Memory: NoMemory, Service: c, ServiceCert: cert}
+	return &guard.Guard{Memory: guard.NoMemory, Service: c, ServiceCert: cert}
 }
 
 func TestAMemberVotesAtAnInterfaceWithFewRoutes(t *testing.T) {

@@ -17,6 +17,8 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/receipt"
+	"concordat/node/tools/follow/feed"
+	"concordat/node/tools/follow/macstore"
 	"concordat/tests/fixture"
 )
 
@@ -109,7 +111,7 @@ func (m *mockNode) Entries(ctx context.Context, from ledger.Seqno, _ int) ([]byt
 func (r *recording) options(t testing.TB, sources ...Source) Options {
 	return Options{
 		Dir: filepath.Join(t.TempDir(), "copy"), ServiceCert: r.file(t, "service_cert.pem"),
-		MACKey: bytes.Repeat([]byte("k"), minKeyBytes), Sources: sources, FS: &faultyDisk{
+		MACKey: bytes.Repeat([]byte("k"), macstore.MinKeyBytes), Sources: sources, FS: &faultyDisk{
 			FS: chunk.OS,
 		},
 	}
@@ -125,7 +127,7 @@ func openFollower(t testing.TB, o Options) *Follower {
 
 // crash gives up the folder without saving anything.
 func (f *Follower) crash() {
-	_, _, _ = f.verifier.awaitSave(), f.verifier.store.close(), f.lock.Close()
+	_, _, _ = f.verifier.awaitSave(), f.verifier.store.Close(), f.lock.Close()
 }
 
 // caughtUp returns a follower that has read its sources without a fault.
@@ -152,17 +154,17 @@ func runInBackground(t testing.TB, run func(context.Context) error) {
 }
 
 // printFeed returns the feed of a follower that has ended.
-func printFeed(t testing.TB, f *Follower, feed Feed) string {
+func printFeed(t testing.TB, f *Follower, feed feed.Request) string {
 	t.Helper()
 	var b bytes.Buffer
-	fixture.Check(t, f.Print(t.Context(), &b, feed))
+	fixture.Check(t, f.Feeds().Print(t.Context(), &b, feed))
 	return b.String()
 }
 
 // wholeFeed returns the feed of a follower that nothing disturbs.
 func (r *recording) wholeFeed(t testing.TB) string {
 	t.Helper()
-	return printFeed(t, caughtUp(t, r.options(t, r.node("honest"))), Feed{})
+	return printFeed(t, caughtUp(t, r.options(t, r.node("honest"))), feed.Request{})
 }
 
 // checkCopy checks that a follower has all signed entries of a recording, and no others.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"concordat/node/tools/follow/internal/sourceplan"
+	"concordat/node/tools/follow/verified"
 	"concordat/node/tools/recover/backup"
 )
 
@@ -33,7 +34,7 @@ func (s *readSession) pauseIntake() {
 	if s.paused == nil || total > s.opts.MaxUnsigned {
 		s.paused = map[*trackedSource]pausedIntake{}
 	}
-	s.paused[s.source] = pausedIntake{s.intake, keyID(s.source.loadState().Claim.Service)}
+	s.paused[s.source] = pausedIntake{s.intake, verified.KeyID(s.source.loadState().Claim.Service)}
 }
 
 // pausedIntake has the id of the service that its source claimed then.
@@ -48,7 +49,7 @@ func (s *readSession) resumeIntake() {
 	old, ok := s.paused[s.source]
 	delete(s.paused, s.source)
 	if !ok || old.buffer.head != s.Signed || s.source.lookahead != nil ||
-		old.service != keyID(s.source.loadState().Claim.Service) {
+		old.service != verified.KeyID(s.source.loadState().Claim.Service) {
 		s.resetBuffer()
 		return
 	}

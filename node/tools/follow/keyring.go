@@ -7,11 +7,8 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -21,6 +18,7 @@ import (
 	"concordat/ledger/kv"
 	"concordat/node/host/config"
 	"concordat/node/tools/follow/alert"
+	"concordat/node/tools/follow/verified"
 	"concordat/node/tools/operate/ownnode"
 	"concordat/node/tools/recover/backup"
 )
@@ -109,7 +107,8 @@ func (k *keyringKeeper) reportSigner(service string) *signer {
 	return signer
 }
 
-// expireStrays is the round of a follower that cannot report. It may have files from 0.5.0.
+// expireStrays is the round of a follower that cannot report. Its folder may have files that
+// 0.5.0 stored.
 func (k *keyringKeeper) expireStrays(ctx context.Context) (keyringResult, error) {
 	u, err := k.files.Update(ctx, k.record, 0)
 	if u == nil {
@@ -126,7 +125,7 @@ func (k *keyringKeeper) runRound(ctx context.Context, generation uint64) (keyrin
 		k.files.Scrub()
 		k.scrubbedAt = time.Now()
 	}
-	service := keyID(k.follower.Head().Service)
+	service := verified.KeyID(k.follower.Head().Service)
 	signer := k.reportSigner(service)
 	if signer == nil {
 		return k.expireStrays(ctx)
@@ -227,33 +226,11 @@ func isReportDue(s *keyring.Status, memberID string, report keyring.Report) bool
 // listOtherKeyrings returns the files that the member has declared, and those of the organisation's
 // node. A node that runs has only the current one, but a stopped or retired one retains its last.
 func (k *keyringKeeper) listOtherKeyrings(ctx context.Context) ([]keyring.Name, error) {
-	declared, err := k.memory.declaredKeyrings()
+	declared, err := k.memory.DeclaredKeyrings()
 	if err != nil {
 		return nil, fmt.Errorf("%w: run `concordat gov report-keyring` again", err)
 	}
 	dirs := backup.KeyringDirs(ownnode.KeyringDirs(k.follower.opts.Organisation.Dir))
 	ofNode, err := dirs.RetainedKeyrings(ctx)
 	return append(declared, ofNode...), err
-}
-
-// DeclareKeyrings stores the files that the organisation retains where its follower does not look.
-// The follower adds them to each report, until the next declaration.
-func (m *Memory) DeclareKeyrings(files []keyring.Name) error {
-	text, _ := json.Marshal(append([]keyring.Name{}, keyring.Listed(files)...)) // texts cannot fail
-	return m.store(memoryKeyrings, append(text, '\n'))
-}
-
-func (m *Memory) declaredKeyrings() ([]keyring.Name, error) {
-	files, err := ReadUntrusted(filepath.Join(m.dir, memoryKeyrings),
-		func(text []byte) (*[]keyring.Name, error) {
-			files := new([]keyring.Name)
-			return files, json.Unmarshal(text, files)
-		})
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	return *files, nil
 }

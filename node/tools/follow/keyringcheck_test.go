@@ -8,6 +8,7 @@ import (
 	"concordat/ledger/keyring"
 	"concordat/ledger/kv"
 	"concordat/node/tools/follow/alert"
+	"concordat/node/tools/follow/memdir"
 	"concordat/tests/fixture"
 )
 
@@ -28,7 +29,7 @@ func TestASuccessorIsApprovedOnlyWithItsKeyring(t *testing.T) {
 		Files: []keyring.Name{{ID: "another", Era: 5}}, Damaged: older,
 	}
 	silent := keyring.NodeStatus{NodeID: "b", Silent: true}
-	approveWith := func(nodes ...keyring.NodeStatus) *Status {
+	approveWith := func(nodes ...keyring.NodeStatus) *memdir.Status {
 		next.keyringNodes = nodes
 		return approveOnce(t, o, s.members[0], next)
 	}

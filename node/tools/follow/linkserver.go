@@ -5,21 +5,21 @@ package follow
 import (
 	"context"
 	"crypto/tls"
-	"encoding/json"
-	"fmt"
 	"net"
 	"net/http"
 	"strconv"
 	"time"
+
+	"concordat/node/tools/follow/memdir"
 )
 
-// Listen opens the link's address. Only a client with the link's key gets past the handshake.
-func (l *Link) Listen() (net.Listener, error) {
-	settings, err := l.tlsConfig()
+// ListenOnLink opens a link's address. Only a client with the link's key gets past the handshake.
+func ListenOnLink(l *memdir.Link) (net.Listener, error) {
+	settings, err := l.TLSConfig()
 	if err != nil {
 		return nil, err
 	}
-	plain, err := net.Listen("tcp", l.bindAddress())
+	plain, err := net.Listen("tcp", l.BindAddress())
 	if err != nil {
 		return nil, err
 	}
@@ -30,11 +30,11 @@ func (l *Link) Listen() (net.Listener, error) {
 func (f *Follower) ServeLink(ctx context.Context, l net.Listener) error {
 	routes := http.NewServeMux()
 	routes.HandleFunc("POST /memory", func(w http.ResponseWriter, r *http.Request) {
-		request := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxLinkMessage))
-		body, err := f.exchangeMemory(request)
+		request := http.MaxBytesReader(w, r.Body, memdir.MaxLinkMessage)
+		body, err := memdir.In(f.opts.Dir).Exchange(request, f.dueAuthorities)
 		respondOnLink(w, body, err)
 	})
-	copied := &Folder{Dirs: []string{MemoryIn(f.opts.Dir).ledger}, Uncommitted: true}
+	copied := &Folder{Dirs: []string{f.Ledger()}, Uncommitted: true}
 	routes.HandleFunc("GET /entries", func(w http.ResponseWriter, r *http.Request) {
 		from, _ := strconv.ParseUint(r.FormValue("from"), 10, 64) // 0 is no seqno either
 		run, err := copied.Entries(r.Context(), max(from, 1), 0)
@@ -51,27 +51,11 @@ func respondOnLink(w http.ResponseWriter, body []byte, err error) {
 	_, _ = w.Write(body) // the client has gone
 }
 
-// exchangeMemory writes before it reads, as a Guard does with a local memory.
-func (f *Follower) exchangeMemory(from *json.Decoder) ([]byte, error) {
-	var request, response linkMessage
-	err := from.Decode(&request)
-	if err != nil {
-		return nil, err
+// dueAuthorities returns what should replace a file of authorities by the verified votes, or "".
+func (f *Follower) dueAuthorities(file []byte) string {
+	v := f.view.Load()
+	if len(file) == 0 || v.VotedAuthority == "" || v.Goal != nil {
+		return ""
 	}
-	m := MemoryIn(f.opts.Dir)
-	for name, content := range request.Files {
-		if !isWrittenByCommands(name) {
-			return nil, fmt.Errorf("no command may write %.80q", name)
-		}
-		if err := m.store(name, content); err != nil {
-			return nil, err
-		}
-	}
-	if response.Files, err = readMemoryFiles(m.dir); err != nil {
-		return nil, err
-	}
-	if v := f.view.Load(); request.Authorities != "" && v.VotedAuthority != "" && v.Goal == nil {
-		response.Authorities = v.dueAuthorities([]byte(request.Authorities), time.Now())
-	}
-	return json.Marshal(response)
+	return v.dueAuthorities(file, time.Now())
 }

@@ -13,6 +13,7 @@ import (
 	"concordat/ledger/audit"
 	"concordat/ledger/base/jsondoc"
 	"concordat/node/tools/follow/internal/sourceplan"
+	"concordat/node/tools/follow/verified"
 )
 
 // rowCost is about the memory of a row or a table, apart from its bytes.
@@ -24,7 +25,7 @@ const rowCost = 64
 type lookahead struct {
 	from     ledger.Seqno // the follower's head; the lookahead is void with another one
 	claimed  string       // id of the source's service when it began
-	head     *Signature
+	head     *verified.Signature
 	stream   *audit.Stream
 	route    *sourceplan.Route
 	distrust error // why the newest signature is not trusted
@@ -40,7 +41,7 @@ type lookahead struct {
 	ruled, recovers bool
 	checksScripts   bool // the history runs scripts again
 	discrepancy     string
-	revivedLoss     *Loss // the route leads through it
+	revivedLoss     *verified.Loss // the route leads through it
 }
 
 func (v *verifier) newLookahead(claim Claim) (*lookahead, error) {
@@ -48,7 +49,7 @@ func (v *verifier) newLookahead(claim Claim) (*lookahead, error) {
 		from: v.headSeqno(), head: v.Signed, stream: audit.NewStream(v.Point),
 		route:          sourceplan.NewRoute(v.headSeqno(), v.Goal),
 		singleRowBytes: map[string]int{},
-		claimed:        keyID(claim.Service),
+		claimed:        verified.KeyID(claim.Service),
 	}
 	if v.Point == nil || v.verifySigner(v.Point) != nil {
 		return s, nil
@@ -64,7 +65,7 @@ func (v *verifier) newLookahead(claim Claim) (*lookahead, error) {
 // isVoid reports whether the follower has moved on, or the source has: a node that gave a successor
 // up may never come as far with the next one.
 func (s *lookahead) isVoid(head ledger.Seqno, claim Claim) bool {
-	return s.from != head || !s.route.IsProven() && s.claimed != keyID(claim.Service)
+	return s.from != head || !s.route.IsProven() && s.claimed != verified.KeyID(claim.Service)
 }
 
 // auditAhead audits a batch without storing it, and extends the lookahead's route.
@@ -96,7 +97,7 @@ func (v *verifier) auditAhead(s *lookahead, batch []ledger.Entry) (*audit.Point,
 	trusted := s.distrust == nil ||
 		(voted || atGoal) && at.Belongs(at.ServiceCert(), v.opts.NodeSignatures) == nil
 	s.revivedLoss = cmp.Or(s.revivedLoss, findRevivedLoss(v.Losses, batch))
-	if s.revivedLoss != nil && s.revivedLoss.isSignerAt(at) {
+	if s.revivedLoss != nil && isSignerAt(s.revivedLoss, at) {
 		trusted, s.distrust = false, errLost
 	}
 	if !trusted && !errors.Is(s.distrust, errLost) && v.headSeqno() > 0 && !at.Recovers() &&

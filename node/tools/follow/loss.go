@@ -12,17 +12,12 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/ledger/chunk"
+	"concordat/node/tools/follow/internal/ledgercopy"
+	"concordat/node/tools/follow/internal/ledgerdir"
 	"concordat/node/tools/follow/internal/sourceplan"
+	"concordat/node/tools/follow/macstore"
+	"concordat/node/tools/follow/verified"
 )
-
-// Loss is a range of verified transactions that a recovered service lacks. The organisation
-// decided to follow that service all the same.
-type Loss struct {
-	Kept        ledger.TxID // the last transaction before it
-	First, Last ledger.TxID
-	Mark        ledger.Digest // of First, whose id a recovered service may use again
-	Of          []string      // the key ids of the services that signed them
-}
 
 // entryFingerprint tells an entry from any other. A node can change the leaf of the newest
 // signature.
@@ -38,7 +33,7 @@ var errLost = errors.New("the transactions were given up")
 
 // findRevivedLoss returns the loss that begins among entries, after the first of them, or nil.
 // Backups and old nodes still have such entries. Only a later recovery may bring them back.
-func findRevivedLoss(losses []Loss, entries []ledger.Entry) *Loss {
+func findRevivedLoss(losses []verified.Loss, entries []ledger.Entry) *verified.Loss {
 	for i := range losses {
 		l, first := &losses[i], entries[0].Seqno
 		if at := l.First.Seqno - first; l.First.Seqno > first && at < uint64(len(entries)) &&
@@ -50,14 +45,8 @@ func findRevivedLoss(losses []Loss, entries []ledger.Entry) *Loss {
 }
 
 // isSignerAt reports whether the service at a point is one that signed the lost transactions.
-func (l *Loss) isSignerAt(at *audit.Point) bool {
-	return at.Began() <= l.First.Seqno || slices.Contains(l.Of, keyID(at.ServiceCert()))
-}
-
-// mayContain reports whether a transaction may be a lost one. The recovered service has later
-// views, unless there were elections in the lost range.
-func (l *Loss) mayContain(id ledger.TxID) bool {
-	return l.First.Seqno <= id.Seqno && id.Seqno <= l.Last.Seqno && id.View <= l.Last.View
+func isSignerAt(l *verified.Loss, at *audit.Point) bool {
+	return at.Began() <= l.First.Seqno || slices.Contains(l.Of, verified.KeyID(at.ServiceCert()))
 }
 
 // applyLoss sets the entries from a seqno on aside, and audits those before it again.
@@ -71,24 +60,24 @@ func (f *Follower) applyLoss(ctx context.Context, from ledger.Seqno) error {
 	if err != nil {
 		return err
 	}
-	loss := Loss{
+	loss := verified.Loss{
 		Kept: kept.ID, First: first.ID, Last: old.Signed.ID,
 		Mark: entryFingerprint(&first.Entry), Of: old.signersSince(from),
 	}
 	s := resumeState{Epoch: rand.Text()}
 	s.Losses = slices.DeleteFunc(slices.Clone(old.Losses),
-		func(l Loss) bool { return reflect.DeepEqual(l, loss) })
+		func(l verified.Loss) bool { return reflect.DeepEqual(l, loss) })
 	s.Losses = append(s.Losses, loss)
 	s.Services = slices.DeleteFunc(slices.Clone(old.Services),
 		func(s serviceIdentity) bool { return s.Began >= from })
 	if err := f.verifier.awaitSave(); errors.Is(err, errUnsynced) {
 		return err
 	}
-	if err := f.macFiles.writeFile(lossesName, s.Losses, nil); err != nil {
+	if err := f.macFiles.WriteFile(macstore.LossesName, s.Losses, nil); err != nil {
 		return err
 	}
 	f.verifier.inconsistent = true // its state must not replace this one
-	if err := f.macFiles.writeFile(stateName, &s, nil); err != nil {
+	if err := f.macFiles.WriteFile(macstore.StateName, &s, nil); err != nil {
 		return err
 	}
 	f.publishView(&verifiedView{resumeState: s, history: history.New(nil), since: time.Now()})
@@ -99,20 +88,20 @@ func (f *Follower) applyLoss(ctx context.Context, from ledger.Seqno) error {
 	return nil
 }
 
-func (f *Follower) truncateCopy(ctx context.Context, loss *Loss) error {
+func (f *Follower) truncateCopy(ctx context.Context, loss *verified.Loss) error {
 	old := f.verifier.store
 	f.verifier.store = nil
-	if err := errors.Join(old.files.Sync(), old.close()); err != nil {
+	if err := errors.Join(old.Files.Sync(), old.Close()); err != nil {
 		return err
 	}
-	to, err := setAside(f.opts.Dir, loss.Kept.Seqno)
+	to, err := ledgercopy.SetAside(f.opts.Dir, loss.Kept.Seqno)
 	if err != nil {
 		return err
 	}
 	f.opts.Log.Warn("the loss was accepted: the lost transactions are set aside",
 		"first", loss.First.String(), "last", loss.Last.String(), "to", to)
 	files, err := chunk.Continue(f.Ledger(), loss.Kept.Seqno,
-		chunk.Options{FS: rangeFrom(f.opts.FS, loss.Kept.Seqno-1)})
+		chunk.Options{FS: ledgerdir.RangeFrom(f.opts.FS, loss.Kept.Seqno-1)})
 	if err == nil {
 		err = files.Close()
 	}
@@ -131,7 +120,8 @@ func (f *Follower) truncateCopy(ctx context.Context, loss *Loss) error {
 func (f *Follower) acceptLoss(ctx context.Context, s *trackedSource) (lost bool, err error) {
 	state := s.loadState()
 	from, ok := state.ProposedLoss(f.verifier.headSeqno())
-	if !ok || f.opts.AcceptsLoss == nil || !f.opts.AcceptsLoss(keyID(state.Claim.Service), from) {
+	if !ok || f.opts.AcceptsLoss == nil || !f.opts.AcceptsLoss(verified.KeyID(state.Claim.Service),
+		from) {
 		return false, nil
 	}
 	for _, s := range f.listSources() {

@@ -12,33 +12,35 @@ import (
 	"testing"
 
 	"concordat/ledger/witness"
+	"concordat/node/tools/follow/jsonfile"
+	"concordat/node/tools/follow/memdir"
 	"concordat/tests/fixture"
 )
 
 func loadForkProof(t *testing.T) *witness.Proof {
 	file := filepath.Join(fixture.Root(t), "ledger", "witness", "testdata", "fork.json")
-	return fixture.Must(ReadUntrusted(file, witness.ParseProof))(t)
+	return fixture.Must(jsonfile.Read(file, witness.ParseProof))(t)
 }
 
 func TestAMemoryThatIsGoneIsNotForgotten(t *testing.T) {
-	places, dir := Registry(t.TempDir()), t.TempDir()
-	m := MemoryIn(dir)
-	fixture.Check(t, replaceFile(m.dir, memoryRoot, loadForkProof(t).Short.Marshal()))
+	places, dir := memdir.Registry(t.TempDir()), t.TempDir()
+	m := memdir.In(dir)
+	fixture.Check(t, m.Replace(memdir.RootFile, loadForkProof(t).Short.Marshal()))
 	fixture.Check(t, places.Register("alice", dir))
 	fixture.Check(t, places.Register("alice", dir+"/."))
 	fixture.Equal(t, fmt.Sprint(fixture.Must(places.FollowerDirs("alice"))(t)), "["+dir+"]")
 	fixture.Equal(t, len(fixture.Must(places.FollowerDirs("bob"))(t)), 0)
-	fixture.Equal(t, len(fixture.Must(Registry(os.DevNull).FollowerDirs("alice"))(t)), 0)
+	fixture.Equal(t, len(fixture.Must(memdir.Registry(os.DevNull).FollowerDirs("alice"))(t)), 0)
 	fixture.Check(t, os.Remove(m.File()))
 	_, err := places.FollowerDirs("alice")
 	fixture.Fails(t, err, fs.ErrNotExist)
 }
 
 func TestALossIsForOneServiceAndForWhatWasSeenThen(t *testing.T) {
-	m, p := MemoryIn(t.TempDir()), loadForkProof(t)
-	fixture.Check(t, replaceFile(m.dir, memoryRoot, p.Short.Marshal()))
+	m, p := memdir.In(t.TempDir()), loadForkProof(t)
+	fixture.Check(t, m.Replace(memdir.RootFile, p.Short.Marshal()))
 	accept := func(to uint64) {
-		fixture.Must(m.writeLoss(fixture.Must(witness.NewLoss(witness.Terms{
+		fixture.Must(m.WriteLoss(fixture.Must(witness.NewLoss(witness.Terms{
 			From: 6, To: to, Of: p.Short.Service, Service: p.Long.Service,
 		}, nil))(t)))(t)
 	}
@@ -53,24 +55,24 @@ func TestALossIsForOneServiceAndForWhatWasSeenThen(t *testing.T) {
 
 func TestWhatOthersPutIntoASharedFolderIsBounded(t *testing.T) {
 	dir, p := t.TempDir(), loadForkProof(t)
-	fixture.Check(t, replaceFile(filepath.Join(dir, "alice"), memoryRoot, p.Short.Marshal()))
-	fixture.Check(t, replaceFile(filepath.Join(dir, "alice"), forkPrefix+"a.json", p.Marshal()))
+	fixture.Check(t, jsonfile.Replace(filepath.Join(dir, "alice"), memdir.RootFile, p.Short.Marshal()))
+	fixture.Check(t, jsonfile.Replace(filepath.Join(dir, "alice"), memdir.ForkPrefix+"a.json", p.Marshal()))
 	pipe := filepath.Join(dir, "pipe.json")
 	fixture.Check(t, syscall.Mkfifo(pipe, 0o600))
 	fixture.Check(t, os.Symlink(dir, filepath.Join(dir, "loop")))
-	fixture.Equal(t, len(fixture.Must(ReadRoots(dir))(t)), 1)
-	_, err := ReadUntrusted(pipe, witness.Parse)
+	fixture.Equal(t, len(fixture.Must(memdir.ReadRoots(dir))(t)), 1)
+	_, err := jsonfile.Read(pipe, witness.Parse)
 	fixture.Fails(t, err, "is not a file")
 
 	huge := filepath.Join(dir, "huge.json")
 	fixture.Write(t, huge, "")
 	fixture.Check(t, os.Truncate(huge, 1<<40))
-	_, err = ReadUntrusted(huge, witness.Parse)
+	_, err = jsonfile.Read(huge, witness.Parse)
 	fixture.Fails(t, err, witness.ErrInvalid)
-	for i := range maxFolderFiles {
+	for i := range jsonfile.MaxFolderFiles {
 		fixture.Write(t, filepath.Join(dir, fmt.Sprint(i, ".json")), "")
 	}
-	_, err = listJSONFiles(dir, 1)
+	_, err = jsonfile.List(dir, 1)
 	fixture.Fails(t, err, "not all are read")
 }
 

@@ -20,6 +20,8 @@ import (
 	"concordat/node/client"
 	"concordat/node/cluster/boot"
 	"concordat/node/nodeapi"
+	"concordat/node/tools/follow/internal/running"
+	"concordat/node/tools/follow/verified"
 	"concordat/node/tools/recover/backup"
 )
 
@@ -130,7 +132,7 @@ func (l *nodeConn) fetchClaim(ctx context.Context) (Claim, error) {
 	}
 	c := Claim{Commit: commit, Service: l.service}
 	// a node that joins a recovery shows the old service until it has read the whole ledger
-	if keyID([]byte(network.Cert)) == keyID(l.service) {
+	if verified.KeyID([]byte(network.Cert)) == verified.KeyID(l.service) {
 		c.Began, _ = ledger.ParseTxID(network.Began) // old releases of CCF do not tell
 		c.Open = network.Status == tables.ServiceOpen
 	}
@@ -189,7 +191,7 @@ func fetchFirstEntry(ctx context.Context, s Source, seqno ledger.Seqno,
 // connTo returns clients that speak only to nodes which a service has endorsed.
 func (n *Node) connTo(service string) (*nodeConn, error) {
 	conn := n.conn.Load()
-	if keyID(conn.service) != service {
+	if verified.KeyID(conn.service) != service {
 		return nil, errors.New("the node has gone on to another service")
 	}
 	return conn, nil
@@ -226,15 +228,16 @@ func (n *Node) sendApproval(ctx context.Context, service, member string, message
 	return c.writer.ApproveRecovery(ctx, member, message)
 }
 
-func (n *Node) probePrimary(ctx context.Context) *openService {
-	return nodeURL(n.url).probePrimary(ctx)
+// ProbePrimary implements running.Prober.
+func (n *Node) ProbePrimary(ctx context.Context) *running.Service {
+	return running.URL(n.url).ProbePrimary(ctx)
 }
 
 // checkPrimary returns nil if a node's service is open, and the node knows a primary.
 func checkPrimary(ctx context.Context, c *nodeConn) error {
 	var network nodeapi.Network
 	err := c.Client.GetJSON(ctx, nodeapi.NetworkPath, &network)
-	if err == nil && !isServing(&network) {
+	if err == nil && !running.IsServing(&network) {
 		err = client.ErrNoLeader
 	}
 	return err

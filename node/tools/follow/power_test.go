@@ -16,6 +16,12 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/node/tools/follow/alert"
+	"concordat/node/tools/follow/feed"
+	"concordat/node/tools/follow/internal/ledgerdir"
+	"concordat/node/tools/follow/macstore"
+	"concordat/node/tools/follow/memdir"
+	"concordat/node/tools/follow/verified"
+	"concordat/node/tools/follow/webhook"
 	"concordat/node/tools/recover/backup"
 	"concordat/tests/fixture"
 )
@@ -62,7 +68,7 @@ func TestEachWriteToAFeedIsDurableBeforeTheNext(t *testing.T) {
 		f := openFollower(t, o)
 		runInBackground(t, f.Run)
 		runInBackground(t, func(ctx context.Context) error {
-			return f.Append(ctx, fs.name, Feed{})
+			return f.Feeds().Append(ctx, fs.name, feed.Request{})
 		})
 		for i, id := range r.signs {
 			node.upTo(i + 1)
@@ -78,17 +84,17 @@ func TestEachWriteToAFeedIsDurableBeforeTheNext(t *testing.T) {
 func TestAFeedWithAHoleIsRepaired(t *testing.T) {
 	r := loadRecording(t, "rollback_trio")
 	f := caughtUp(t, r.options(t, r.node("node")))
-	whole, name := printFeed(t, f, Feed{}), filepath.Join(t.TempDir(), "feed")
+	whole, name := printFeed(t, f, feed.Request{}), filepath.Join(t.TempDir(), "feed")
 	const block = 4096
 	for _, back := range []int{block, block + 1, 2 * block, 5 * block} {
 		at := len(whole) - back
 		fixture.Write(t, name, whole[:at]+strings.Repeat("\x00", block)+whole[at+block:])
-		fixture.Check(t, f.Append(t.Context(), name, Feed{}))
+		fixture.Check(t, f.Feeds().Append(t.Context(), name, feed.Request{}))
 		fixture.Equal(t, string(fixture.File(t, name)) == whole, true, back)
 	}
 	const other = "\x00\x00 a picture"
 	fixture.Write(t, name, other)
-	fixture.Fails(t, f.Append(t.Context(), name, Feed{}), errNoFeed)
+	fixture.Fails(t, f.Feeds().Append(t.Context(), name, feed.Request{}), feed.ErrNoFeed)
 	fixture.Equal(t, string(fixture.File(t, name)), other)
 }
 
@@ -103,21 +109,21 @@ func TestRepeatsAreMarkedAfterALossOfPower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node, h, after := r.node("node"), &hookReceiver{t: t}, t.TempDir()
 		o, hook := r.options(t, node), h.hook("https://hook.example")
-		fixture.Check(t, os.Mkdir(filepath.Join(after, stateFolder), 0o755))
-		hook.client.Transport = roundTripFunc(func(req *http.Request) (*http.Response, error) {
+		fixture.Check(t, os.Mkdir(filepath.Join(after, macstore.Folder), 0o755))
+		hook.Client.Transport = roundTripFunc(func(req *http.Request) (*http.Response, error) {
 			for _, name := range fixture.Must(filepath.Glob(o.Dir + "/follow/hook-*"))(t) {
-				fixture.Write(t, filepath.Join(after, stateFolder, filepath.Base(name)),
+				fixture.Write(t, filepath.Join(after, macstore.Folder, filepath.Base(name)),
 					fixture.File(t, name))
 			}
 			return h.RoundTrip(req)
 		})
-		fixture.Check(t, caughtUp(t, o).Post(t.Context(), hook, Feed{}))
+		fixture.Check(t, hook.Post(t.Context(), caughtUp(t, o).Feeds(), feed.Request{}))
 		o.Dir = after
 		node.upTo(1)
 		f := openFollower(t, o)
 		runInBackground(t, f.Run)
 		runInBackground(t, func(ctx context.Context) error {
-			return f.Post(ctx, h.hook("https://hook.example"), Feed{})
+			return h.hook("https://hook.example").Post(ctx, f.Feeds(), feed.Request{})
 		})
 		for i, id := range r.signs {
 			node.upTo(i + 1)
@@ -133,7 +139,7 @@ func TestNewLinesHaveNoMarkAfterAnOrderlyEnd(t *testing.T) {
 	r := loadRecording(t, "rollback_trio")
 	node, h := r.node("node"), &hookReceiver{t: t}
 	o, hook := r.options(t, node), h.hook("https://hook.example")
-	hook.client.Transport = roundTripFunc(func(req *http.Request) (*http.Response, error) {
+	hook.Client.Transport = roundTripFunc(func(req *http.Request) (*http.Response, error) {
 		fixture.Equal(t, req.Header.Get("x-concordat-repeats"), "")
 		return h.RoundTrip(req)
 	})
@@ -141,7 +147,9 @@ func TestNewLinesHaveNoMarkAfterAnOrderlyEnd(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			node.upTo(i + 1)
 			f := openFollower(t, o)
-			runInBackground(t, func(ctx context.Context) error { return f.Post(ctx, hook, Feed{}) })
+			runInBackground(t, func(ctx context.Context) error {
+				return hook.Post(ctx, f.Feeds(), feed.Request{})
+			})
 			synctest.Wait()
 			fixture.Check(t, f.CatchUp(t.Context()))
 			synctest.Wait()
@@ -155,36 +163,36 @@ func TestNewLinesHaveNoMarkAfterAnOrderlyEnd(t *testing.T) {
 func TestAConsumerThatIsAheadOfARecoveryIsToldWhatToDo(t *testing.T) {
 	r := loadRecording(t, "rollback_trio")
 	f, h := caughtUp(t, r.options(t, r.node("node"))), &hookReceiver{t: t}
-	gone := Feed{After: ledger.TxID{View: 1, Seqno: r.end().Seqno}}
+	gone := feed.Request{After: ledger.TxID{View: 1, Seqno: r.end().Seqno}}
 	name := filepath.Join(t.TempDir(), "feed")
-	fixture.Write(t, name, lineStart+gone.After.String()+"\"}\n")
-	err := f.Append(t.Context(), name, Feed{})
-	fixture.Fails(t, err, ErrUnknown)
+	fixture.Write(t, name, feed.LineStart+gone.After.String()+"\"}\n")
+	err := f.Feeds().Append(t.Context(), name, feed.Request{})
+	fixture.Fails(t, err, verified.ErrUnknown)
 	fixture.Fails(t, err, "take the lines that the ledger lacks out of "+name)
 
 	hook := h.hook("https://hook.example")
-	file := f.hookFile(hook)
-	fixture.Check(t, f.macFiles.writeFile(file, hookState{
-		feedCursor: feedCursor{gone.After, gone.After},
+	file := hook.StateFile(f.macFiles)
+	fixture.Check(t, f.macFiles.WriteFile(file, webhook.State{
+		Cursor: feed.Cursor{Read: gone.After, Sent: gone.After},
 	}, nil))
-	file = filepath.Join(f.opts.Dir, stateFolder, file)
-	err = f.Post(t.Context(), hook, Feed{})
-	fixture.Fails(t, err, ErrUnknown)
+	file = filepath.Join(f.opts.Dir, macstore.Folder, file)
+	err = hook.Post(t.Context(), f.Feeds(), feed.Request{})
+	fixture.Fails(t, err, verified.ErrUnknown)
 	fixture.Fails(t, err, "remove "+file)
 	fixture.Check(t, os.Remove(file))
-	kept := Feed{After: r.signs[2]}
-	fixture.Check(t, f.Post(t.Context(), hook, kept))
+	kept := feed.Request{After: r.signs[2]}
+	fixture.Check(t, hook.Post(t.Context(), f.Feeds(), kept))
 	fixture.Equal(t, h.got, printFeed(t, f, kept))
 }
 
 func TestAWrongAfterIsNotRememberedForAWebhook(t *testing.T) {
 	r := loadRecording(t, "rollback_trio")
 	f, h := caughtUp(t, r.options(t, r.node("node"))), &hookReceiver{t: t}
-	hook, feed := h.hook("https://hook.example"), Feed{After: r.signs[2]}
+	hook, feed := h.hook("https://hook.example"), feed.Request{After: r.signs[2]}
 	wrong := feed
 	wrong.After.View++
-	fixture.Fails(t, f.Post(t.Context(), hook, wrong), ErrUnknown)
-	fixture.Check(t, f.Post(t.Context(), hook, feed))
+	fixture.Fails(t, hook.Post(t.Context(), f.Feeds(), wrong), verified.ErrUnknown)
+	fixture.Check(t, hook.Post(t.Context(), f.Feeds(), feed))
 	fixture.Equal(t, h.got, printFeed(t, f, feed))
 }
 
@@ -220,7 +228,7 @@ func TestTheFollowerGoesOnWhileItSaves(t *testing.T) {
 			f := openFollower(t, o)
 			sealed := func() ledger.Seqno {
 				var s resumeState
-				fixture.Must(f.macFiles.readFile(stateName, &s))(t)
+				fixture.Must(f.macFiles.ReadFile(macstore.StateName, &s))(t)
 				return s.headSeqno()
 			}
 			time.Sleep(saveInterval)
@@ -270,11 +278,11 @@ func TestTheCopyIsDurableBeforeItsRootIsRemembered(t *testing.T) {
 	r := loadRecording(t, "recover_twice_log")
 	o := r.options(t, r.node("node"))
 	o.FS = syncHookFS{o.FS, func() error {
-		fixture.Fails(t, fixture.Err(MemoryIn(o.Dir).Root()), os.ErrNotExist, "a late sync")
+		fixture.Fails(t, fixture.Err(memdir.In(o.Dir).Root()), os.ErrNotExist, "a late sync")
 		return nil
 	}}
 	runWatcherOnce(t, o)
-	fixture.Equal(t, fixture.Must(MemoryIn(o.Dir).Root())(t).ID, r.end())
+	fixture.Equal(t, fixture.Must(memdir.In(o.Dir).Root())(t).ID, r.end())
 }
 
 // After a failed sync the next one succeeds, and writes only what was written since.
@@ -292,7 +300,7 @@ func TestNoRootIsRememberedAfterAFailedSync(t *testing.T) {
 		Interval: time.Hour, AlertTimeout: time.Hour,
 	}))(t)
 	fixture.Check(t, w.Run(t.Context(), f)) // it tries twice
-	fixture.Fails(t, fixture.Err(MemoryIn(o.Dir).Root()), os.ErrNotExist)
+	fixture.Fails(t, fixture.Err(memdir.In(o.Dir).Root()), os.ErrNotExist)
 	fixture.SlicesEqual(t, alertSubjects(w.status.Load(), alert.Trouble), []string{"the memory"})
 	f.crash()
 
@@ -311,7 +319,8 @@ func (unreachableNode) Claim(context.Context) (Claim, error) {
 
 // verifyAsBackup verifies a follower's folder with the certificate in it.
 func verifyAsBackup(t *testing.T, o Options) error {
-	return fixture.Err(Verify(o.Dir, &backup.Check{ServiceCert: fixture.File(t, o.Dir, certName)}))
+	return fixture.Err(memdir.Verify(o.Dir, &backup.Check{ServiceCert: fixture.File(t, o.Dir,
+		certName)}))
 }
 
 // runWithoutNodes runs a follower once while no node answers, as on the day of a recovery.
@@ -367,7 +376,8 @@ func TestOneRunMendsATornEnd(t *testing.T) {
 
 // openFile returns the newest ledger file.
 func openFile(t *testing.T, f *Follower) string {
-	names := fixture.Must(selectChunks(1, newestFirst, func(chunk.Name) bool { return true },
+	names := fixture.Must(ledgerdir.Select(1, ledgerdir.NewestFirst,
+		func(chunk.Name) bool { return true },
 		f.Ledger()))(t)
 	return filepath.Join(f.Ledger(), names[0].String())
 }

@@ -8,6 +8,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/node/tools/follow/internal/sourceplan"
+	"concordat/node/tools/follow/verified"
 )
 
 // probeSource requests the claim of a source, and does what else core.Probe asks for.
@@ -78,7 +79,7 @@ func (f *Follower) readRawEntries(v *verifiedView, from ledger.Seqno) (entries [
 // that both have covers everything before it.
 func (f *Follower) compareLedger(ctx context.Context, v *verifiedView, s *trackedSource,
 	claim Claim) *Fault {
-	id := keyID(claim.Service)
+	id := verified.KeyID(claim.Service)
 	other := id != "" && !v.knowsService(claim.Service)
 	// the first service of a ledger may have come before the trusted one, but not after it
 	if other && claim.Began.Seqno == 1 && len(v.Services) > 0 && v.Services[0].Began == 1 {
@@ -140,8 +141,8 @@ func (f *Follower) compareEntry(ctx context.Context, v *verifiedView, s *tracked
 		f.opts.Log.Error("the copy cannot be read", "reason", err.Error())
 		return nil
 	}
-	signature := Signature{ID: ours.ID, Root: ours.Root, Entry: ours.Entry.Raw}
-	if !signature.matchesEntry(theirs) {
+	signature := verified.Signature{ID: ours.ID, Root: ours.Root, Entry: ours.Entry.Raw}
+	if !matchesEntry(&signature, theirs) {
 		return differsFault(theirs, ours.ID)
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
 	"concordat/node/tools/follow/internal/sourceplan"
+	"concordat/node/tools/follow/verified"
 )
 
 // Progress tells how the follower is doing.
@@ -25,9 +26,9 @@ type Progress struct {
 	BlockedBy string
 	// Discrepancies counts what the service signed although members did not decide it.
 	Discrepancies   int
-	LastDiscrepancy ledger.TxID // the newest transaction with one
-	Evidence        []Evidence  // of the trusted nodes
-	Losses          []Loss
+	LastDiscrepancy ledger.TxID         // the newest transaction with one
+	Evidence        []verified.Evidence // of the trusted nodes
+	Losses          []verified.Loss
 	Sources         []SourceProgress
 	Consumers       []ConsumerProgress
 }
@@ -63,7 +64,8 @@ func (f *Follower) Progress() Progress {
 			sources[i].String(), s.Claim.Commit, s.Fault(),
 		})
 	}
-	p.Target, p.Withheld = sourceplan.Target(states, p.Head), sourceplan.Withheld(states, p.Head.Seqno)
+	p.Target, p.Withheld = sourceplan.Target(states, p.Head),
+		sourceplan.Withheld(states, p.Head.Seqno)
 	p.Lag = p.Target.Seqno - p.Head.Seqno
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -3,48 +3,52 @@ package follow
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
-	"concordat/governance/history"
 	"concordat/ledger"
-	"concordat/ledger/audit"
+	"concordat/node/tools/follow/feed"
+	"concordat/node/tools/follow/internal/ledgercopy"
+	"concordat/node/tools/follow/verified"
 )
 
-// ErrUnknown: a consumer wants to resume after a transaction that this ledger does not have.
-var ErrUnknown = errors.New("the ledger has no such transaction")
-
-// Transaction is a verified transaction, or the news of a loss.
-type Transaction struct {
-	ID    ledger.TxID
-	Entry ledger.Entry
-	Time  time.Time     // of the first signature that covers it, or its own; zero if unknown
-	Root  ledger.Digest // the signed one, if it is a signature
-	Note  *Note         // nil unless it concerns governance
-	// Loss, unless nil, tells that transactions before this one were taken back. ID is then that of
-	// the last one that stays, and the other fields are zero.
-	Loss    *Loss
-	secrets *audit.Secrets
+// Feeds returns the outlet from which consumers get the follower's transactions.
+func (f *Follower) Feeds() *feed.Outlet {
+	return &feed.Outlet{
+		Ledger: feedLedger{f}, Cursors: f.macFiles, FS: f.opts.FS, Log: f.opts.Log,
+		Register: f.registerConsumer,
+	}
 }
 
-// Note is what the follower found out about a transaction.
-type Note struct {
-	Event *history.Event `json:"governance"`
-	Says  []string       `json:"says,omitempty"`
-	Nodes []Evidence     `json:"nodes,omitempty"` // that became trusted
+// feedLedger is a follower as its feeds see it.
+type feedLedger struct{ f *Follower }
+
+func (l feedLedger) HeadSeqno() ledger.Seqno { return l.f.view.Load().headSeqno() }
+
+func (l feedLedger) CheckTxID(id ledger.TxID) error { return l.f.checkTxID(l.f.view.Load(), id) }
+
+func (l feedLedger) SyncIfReused(id ledger.TxID) error {
+	if findLoss(l.f.view.Load().Losses, id) == nil {
+		return nil
+	}
+	return l.f.syncCopy()
 }
 
-// Read passes the verified transactions after one to use, in order and some at a time, and waits
-// for more. A zero id means from the first one on. The slice is reused. Read returns nil when the
-// follower has stopped and everything is read.
-func (f *Follower) Read(ctx context.Context, after ledger.TxID,
-	use func([]Transaction) error) error {
-	return (&txReader{Follower: f, after: after}).streamTransactions(ctx, use)
+func (l feedLedger) Read(ctx context.Context, after ledger.TxID,
+	has func(*verified.Transaction) bool,
+	use func([]verified.Transaction) error) error {
+	r, v := &txReader{Follower: l.f, after: after}, l.f.view.Load()
+	if has != nil && findLoss(v.Losses, after) != nil && after.Seqno <= v.headSeqno() {
+		if t, err := r.readTransaction(v, after.Seqno); err == nil && t.ID == after && has(t) {
+			r.checkedCopy, r.earlierLosses = v.store, len(v.Losses)
+		}
+	}
+	return r.streamTransactions(ctx, use)
 }
 
-func (r *txReader) streamTransactions(ctx context.Context, use func([]Transaction) error) error {
+func (r *txReader) streamTransactions(ctx context.Context,
+	use func([]verified.Transaction) error) error {
 	for ctx.Err() == nil {
 		v := r.view.Load()
 		list, err := r.nextTransactions(v)
@@ -72,19 +76,19 @@ func (r *txReader) streamTransactions(ctx context.Context, use func([]Transactio
 type txReader struct {
 	*Follower
 	after         ledger.TxID
-	checkedCopy   *ledgerCopy // the copy that is known to have `after`
-	earlierLosses int         // how many precede that copy; they did not take `after` back
-	list          []Transaction
+	checkedCopy   *ledgercopy.Copy // the copy that is known to have `after`
+	earlierLosses int              // how many precede that copy; they did not take `after` back
+	list          []verified.Transaction
 }
 
 // nextTransactions returns the next transactions of a view, none if it has no more.
-func (r *txReader) nextTransactions(v *verifiedView) (list []Transaction, err error) {
+func (r *txReader) nextTransactions(v *verifiedView) (list []verified.Transaction, err error) {
 	if r.checkedCopy != v.store || v.store == nil {
 		// the newest loss made this copy, also if it took the place of an equal one in the list
 		later := v.Losses[min(r.earlierLosses, max(len(v.Losses)-1, 0)):]
 		if loss := findLoss(later, r.after); loss != nil {
 			r.after = loss.Kept
-			return []Transaction{{ID: loss.Kept, Loss: loss}}, nil
+			return []verified.Transaction{{ID: loss.Kept, Loss: loss}}, nil
 		}
 		if v.headSeqno() < max(r.after.Seqno, 1) {
 			return nil, nil
@@ -107,9 +111,9 @@ func (r *txReader) nextTransactions(v *verifiedView) (list []Transaction, err er
 }
 
 // findLoss returns the first loss that may have taken a transaction back, nil if none did.
-func findLoss(losses []Loss, id ledger.TxID) *Loss {
+func findLoss(losses []verified.Loss, id ledger.TxID) *verified.Loss {
 	for i := range losses {
-		if losses[i].mayContain(id) {
+		if losses[i].MayContain(id) {
 			return &losses[i]
 		}
 	}
@@ -124,13 +128,14 @@ func (f *Follower) checkTxID(v *verifiedView, id ledger.TxID) error {
 	}
 	t, err := f.readTransaction(v, max(id.Seqno, 1))
 	if err == nil && t.ID != id {
-		err = fmt.Errorf("%w: %v: %w, but %v in its place", ErrRefused, id, ErrUnknown, t.ID)
+		err = fmt.Errorf("%w: %v: %w, but %v in its place", ErrRefused, id, verified.ErrUnknown, t.ID)
 	}
 	return err
 }
 
 // readTransaction returns one transaction up to the head.
-func (f *Follower) readTransaction(v *verifiedView, seqno ledger.Seqno) (*Transaction, error) {
+func (f *Follower) readTransaction(v *verifiedView, seqno ledger.Seqno) (*verified.Transaction,
+	error) {
 	list, err := f.readTransactions(v, seqno, nil)
 	if err != nil {
 		return nil, err
@@ -141,45 +146,46 @@ func (f *Follower) readTransaction(v *verifiedView, seqno ledger.Seqno) (*Transa
 // readTransactions returns the run with a seqno, and the head if that comes next. It reuses a
 // slice.
 func (f *Follower) readTransactions(v *verifiedView, seqno ledger.Seqno,
-	list []Transaction) ([]Transaction, error) {
+	list []verified.Transaction) ([]verified.Transaction, error) {
 	clear(list)
-	r, notes := &verifiedRun{runRecord: runRecord{end: seqno}}, map[ledger.Seqno]*Note{}
+	r, notes := &ledgercopy.Run{End: seqno}, map[ledger.Seqno]*verified.Note{}
 	var err error
 	if seqno < v.headSeqno() {
 		limit := max(f.opts.MaxUnsigned, DefaultMaxUnsigned) // it may have been larger then
-		r, err = v.store.readVerifiedRun(&v.resumeState, seqno, limit)
+		r, err = v.store.ReadVerifiedRun(v.IndexSize, v.headSeqno(), seqno, limit)
 		if err != nil {
 			return nil, err
 		}
 	}
-	if len(r.notes) > 0 {
-		err = json.Unmarshal(r.notes, &notes)
+	if len(r.Notes) > 0 {
+		err = json.Unmarshal(r.Notes, &notes)
 	}
 	list = list[:0]
 	add := func(raw []byte) error {
-		list = append(list, Transaction{secrets: v.secrets})
+		list = append(list, verified.Transaction{Secrets: v.secrets})
 		return list[len(list)-1].Entry.Parse(raw)
 	}
-	for rest := r.entries; len(rest) > 0 && err == nil; {
+	for rest := r.Entries; len(rest) > 0 && err == nil; {
 		var raw []byte
 		raw, rest, err = ledger.Cut(rest)
 		if err == nil {
 			err = add(raw)
 		}
 	}
-	if r.end == v.headSeqno() && err == nil {
+	if r.End == v.headSeqno() && err == nil {
 		err = add(v.Signed.Entry)
 	}
 	if err != nil {
 		return nil, err
 	}
-	annotateTransactions(list, r.time, notes)
+	annotateTransactions(list, r.Time, notes)
 	return list, nil
 }
 
 // annotateTransactions fills in transactions whose entries are parsed. signed is the time of the
 // signature after them.
-func annotateTransactions(list []Transaction, signed int64, notes map[ledger.Seqno]*Note) {
+func annotateTransactions(list []verified.Transaction, signed int64,
+	notes map[ledger.Seqno]*verified.Note) {
 	var at time.Time
 	if signed != 0 {
 		at = time.Unix(signed, 0).UTC()

@@ -10,14 +10,16 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/node/tools/follow/internal/ledgerdir"
+	"concordat/node/tools/follow/memdir"
 	"concordat/tests/fixture"
 )
 
 // ledgerFiles returns the content of a follower's ledger files, by their names.
 func ledgerFiles(t *testing.T, o Options) map[string]string {
 	files := map[string]string{}
-	for _, e := range fixture.Must(os.ReadDir(filepath.Join(o.Dir, ledgerFolder)))(t) {
-		files[e.Name()] = string(fixture.File(t, o.Dir, ledgerFolder, e.Name()))
+	for _, e := range fixture.Must(os.ReadDir(filepath.Join(o.Dir, ledgerdir.Folder)))(t) {
+		files[e.Name()] = string(fixture.File(t, o.Dir, ledgerdir.Folder, e.Name()))
 	}
 	return files
 }
@@ -28,12 +30,13 @@ func TestAChangeAtTheEndOfACompleteFileIsRepaired(t *testing.T) {
 	r := loadRecording(t, "rollback_trio")
 	whole := r.options(t, r.node("node"))
 	f := caughtUp(t, whole)
-	for _, n := range fixture.Must(selectChunks(namesPerPass, oldestFirst, isFinal,
+	for _, n := range fixture.Must(ledgerdir.Select(ledgerdir.NamesPerPass, ledgerdir.OldestFirst,
+		ledgerdir.IsFinal,
 		f.Ledger()))(t) {
 		for _, alone := range []bool{false, true} {
 			o := r.options(t, r.node("node"))
 			fixture.Check(t, os.CopyFS(o.Dir, os.DirFS(whole.Dir)))
-			name := filepath.Join(o.Dir, ledgerFolder, n.String())
+			name := filepath.Join(o.Dir, ledgerdir.Folder, n.String())
 			b := fixture.File(t, name)
 			const position = 4
 			last := len(b) - position*int(n.Last-n.First+1) - len(r.entries[n.Last-1])
@@ -73,7 +76,7 @@ func TestARootOnTheRouteToTheNamedServiceStaysInTheCopy(t *testing.T) {
 		fixture.Check(t, w.Run(t.Context(), f))
 		f.crash()
 		runWithoutNodes(t, o)
-		if root, err := MemoryIn(o.Dir).Root(); killed {
+		if root, err := memdir.In(o.Dir).Root(); killed {
 			fixture.Fails(t, err, os.ErrNotExist)
 		} else {
 			fixture.Check(t, errors.Join(err, verifyAsBackup(t, o)))

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"sort"
 	"time"
 
 	"concordat/governance/tables"
@@ -18,6 +17,8 @@ import (
 	"concordat/node/host/metrics"
 	"concordat/node/tools/follow/alert"
 	"concordat/node/tools/follow/internal/sourceplan"
+	"concordat/node/tools/follow/memdir"
+	"concordat/node/tools/follow/verified"
 )
 
 // statusReporter raises alerts, and writes the status.
@@ -35,42 +36,46 @@ type statusReporter struct {
 
 // restoreAlerts takes the alerts of an earlier run. Without them the follower starts with none.
 func (r *statusReporter) restoreAlerts() {
-	var recovered *Recovered
+	var recovered *memdir.Recovered
 	if old, err := r.memory.Status(); err == nil {
 		r.board, recovered = old.Board, old.Recovered
 		r.board.CountDowntime(time.Since(old.At))
 	}
 	r.board.AlertTimeout = r.opts.AlertTimeout
-	r.status.Store(&Status{At: time.Now(), Board: r.board, Recovered: recovered})
+	r.status.Store(&memdir.Status{At: time.Now(), Board: r.board, Recovered: recovered})
 }
 
 func (r *statusReporter) updateStatus(ctx context.Context) {
 	p, c, approved := r.follower.Progress(), r.lastExchange.Load(), r.lastApproval.Load()
-	s := &Status{
-		Verified: formatTxID(p.Head), verified: p.Head.Seqno, Peers: c.peers,
+	s := &memdir.Status{
+		Verified: formatTxID(p.Head), VerifiedSeqno: p.Head.Seqno, Peers: c.peers,
 		Recovery: approved.text, StopsMember: approved.stopsMember, Doubts: r.follower.listDoubts(),
 		Lag: max(p.Target.Seqno, p.Withheld, c.ahead) - p.Head.Seqno,
 	}
 	s.Electorate = r.follower.view.Load().Electorate
 	if root := r.root.Load(); root != nil {
-		s.Remembered, s.remembered = root.ID.String(), root.ID.Seqno
+		s.Remembered, s.RememberedSeqno = root.ID.String(), root.ID.Seqno
 	}
 	for _, source := range p.Sources {
-		s.Sources = append(s.Sources, SourceStatus{
-			source.Name, formatTxID(source.Commit), cmp.Or(source.Fault, &Fault{}).Text,
+		s.Sources = append(s.Sources, memdir.SourceStatus{
+			Name: source.Name, Commit: formatTxID(source.Commit),
+			Fault: cmp.Or(source.Fault, &Fault{}).Text,
 		})
 	}
 	if p.Discrepancies > 0 {
-		s.Discrepancies = &Discrepancies{p.Discrepancies, p.LastDiscrepancy.String()}
+		s.Discrepancies = &memdir.Discrepancies{
+			Count: p.Discrepancies, Last: p.LastDiscrepancy.String(),
+		}
 	}
 	observed := r.observeTables(&p, s)
-	observed.Verified, observed.Committed = s.verified, max(s.verified+s.Lag, s.remembered)
+	observed.Verified, observed.Committed = s.VerifiedSeqno,
+		max(s.VerifiedSeqno+s.Lag, s.RememberedSeqno)
 	observed.IsStarting = !slices.ContainsFunc(p.Sources,
 		func(source SourceProgress) bool { return !source.Commit.IsZero() || source.Fault != nil })
 	observed.HasEnded = r.follower.view.Load().ended && p.Lag == 0
 	observed.Found = slices.Concat(observed.Found, *r.rootAlerts.Load(), c.alerts,
 		approved.alerts, progressAlerts(&p, hasApprovalRule(r.follower.view.Load().history)),
-		r.memory.discrepancyAlerts(s.Discrepancies))
+		r.memory.DiscrepancyAlerts(s.Discrepancies))
 	if r.writeErr != nil {
 		observed.Found = append(observed.Found, alert.New(alert.Trouble, "status", "%v",
 			r.writeErr))
@@ -92,7 +97,7 @@ func (r *statusReporter) updateStatus(ctx context.Context) {
 
 // observeSigner adds the follower's key to s. A follower that catches up may not have read its key
 // yet, so the alert about a missing one waits as that about lag does.
-func (r *statusReporter) observeSigner(s *Status) []alert.Alert {
+func (r *statusReporter) observeSigner(s *memdir.Status) []alert.Alert {
 	signer, err := r.chooseSigner()
 	s.SignsWith = signer.kind()
 	if err == nil {
@@ -116,7 +121,8 @@ func formatTxID(id ledger.TxID) string {
 }
 
 // observeTables returns what governance and the evidence of nodes show, and adds to s.
-func (r *statusReporter) observeTables(p *Progress, s *Status) (observed *alert.Observation) {
+func (r *statusReporter) observeTables(p *Progress,
+	s *memdir.Status) (observed *alert.Observation) {
 	var evidence []alert.Evidence
 	v := r.follower.view.Load()
 	recent, err := r.newlyTrustedNodes(v, p.Head.Seqno)
@@ -149,22 +155,13 @@ func (r *statusReporter) observeTables(p *Progress, s *Status) (observed *alert.
 // signature. Some may be gone again, with the secrets that they got. It reads only the runs that
 // have notes.
 func (r *statusReporter) newlyTrustedNodes(v *verifiedView,
-	head ledger.Seqno) (nodes []Evidence, err error) {
+	head ledger.Seqno) (nodes []verified.Evidence, err error) {
 	for from := r.board.KnownAt + 1; r.board.Known != nil && from < min(head, v.headSeqno()); {
-		before, _, err := v.store.findRecords(from, v.Runs)
-		var next runRecord
-		i := sort.Search(int(v.Runs), func(i int) bool {
-			at, errAt := v.store.readRecord(int64(i))
-			err = cmp.Or(err, errAt)
-			if at.notesEnd > before.notesEnd {
-				next = at
-			}
-			return at.notesEnd > before.notesEnd
-		})
-		if err != nil || i == int(v.Runs) || next.end <= from || next.end > head {
+		end, err := v.store.NextNotedRun(v.IndexSize, from)
+		if err != nil || end <= from || end > head {
 			return nodes, err
 		}
-		list, err := r.follower.readTransactions(v, next.end-1, nil)
+		list, err := r.follower.readTransactions(v, end-1, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -173,12 +170,12 @@ func (r *statusReporter) newlyTrustedNodes(v *verifiedView,
 				nodes = append(nodes, t.Note.Nodes...)
 			}
 		}
-		from = next.end
+		from = end
 	}
 	return nodes, nil
 }
 
-func describeFlaw(e *Evidence) string {
+func describeFlaw(e *verified.Evidence) string {
 	switch {
 	case e.Fault != "":
 		return "its evidence does not verify"
@@ -207,7 +204,8 @@ func progressAlerts(p *Progress, ruled bool) (list []alert.Alert) {
 	}
 	for _, s := range p.Sources {
 		switch {
-		case s.Fault == nil || sourceplan.IsTransient(s.Fault) || ruled && s.Fault.Kind == Undecided:
+		case s.Fault == nil || sourceplan.IsTransient(s.Fault) || ruled &&
+			s.Fault.Kind == Undecided:
 		case s.Fault.Kind == Drops:
 			add(alert.TurnedBack, s.Name, s.Fault.Text)
 		default:
@@ -227,10 +225,10 @@ func (r *statusReporter) hasPrimary(ctx context.Context) bool {
 	if head := r.follower.Head(); head != nil {
 		service = head.Service
 	}
-	if _, some := r.listNodes(keyID(service)); !some {
+	if _, some := r.listNodes(verified.KeyID(service)); !some {
 		return true
 	}
-	return r.callAnyNode(ctx, keyID(service), checkPrimary) == nil
+	return r.callAnyNode(ctx, verified.KeyID(service), checkPrimary) == nil
 }
 
 func (r *statusReporter) logAlerts(raised, ended []alert.Alert) {
@@ -248,7 +246,7 @@ func (r *statusReporter) logAlerts(raised, ended []alert.Alert) {
 }
 
 // writeStatus replaces the file if more than its times has changed, or if it would soon be stale.
-func (r *statusReporter) writeStatus(s *Status) error {
+func (r *statusReporter) writeStatus(s *memdir.Status) error {
 	content := fmt.Sprint(s.Verified, s.Remembered, s.Recorded, s.Lag, s.Sources, s.Recovery,
 		s.Doubts, s.Keyring, s.StrayKeyrings)
 	for _, a := range s.AllAlerts() {
@@ -257,13 +255,13 @@ func (r *statusReporter) writeStatus(s *Status) error {
 	for _, p := range s.Peers {
 		content += p.Root + p.Text
 	}
-	if content == r.content && time.Since(r.writtenAt) < MaxStatusAge/6 &&
-		!s.IsStale(r.writtenAt.Round(0), MaxStatusAge/6) {
+	if content == r.content && time.Since(r.writtenAt) < memdir.MaxStatusAge/6 &&
+		!s.IsStale(r.writtenAt.Round(0), memdir.MaxStatusAge/6) {
 		return nil
 	}
 	text, err := json.Marshal(s)
 	if err == nil {
-		err = replaceFile(r.memory.dir, memoryStatus, append(text, '\n'))
+		err = r.memory.Replace(memdir.StatusFile, append(text, '\n'))
 	}
 	if err == nil {
 		r.content, r.writtenAt = content, s.At

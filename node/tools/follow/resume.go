@@ -13,22 +13,26 @@ import (
 	"concordat/governance/history"
 	"concordat/ledger/audit"
 	"concordat/ledger/chunk"
+	"concordat/node/tools/follow/internal/ledgercopy"
+	"concordat/node/tools/follow/internal/ledgerdir"
+	"concordat/node/tools/follow/macstore"
 	"concordat/node/tools/recover/backup"
 )
 
 // resumeVerifier continues from the saved state, or from the beginning if there is none.
 func (f *Follower) resumeVerifier(ctx context.Context) (*verifier, error) {
 	v := &verifier{Follower: f, stopped: ctx.Done(), savedAt: time.Now()}
-	past, err := f.macFiles.readFile(stateName, &v.resumeState)
+	past, err := f.macFiles.ReadFile(macstore.StateName, &v.resumeState)
 	hasState := err == nil
-	if errors.Is(err, errBadMAC) {
+	if errors.Is(err, macstore.ErrBadMAC) {
 		f.opts.Log.Warn("auditing the copy from its first entry on", "reason", err.Error())
 	} else if !hasState && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
 	if !hasState {
 		v.resumeState = resumeState{Epoch: rand.Text()}
-		if _, err := f.macFiles.readFile(lossesName, &v.Losses); errors.Is(err, errBadMAC) {
+		if _, err := f.macFiles.ReadFile(macstore.LossesName, &v.Losses); errors.Is(err,
+			macstore.ErrBadMAC) {
 			f.opts.Log.Warn("accepted losses are forgotten: name no source that has the lost transactions",
 				"reason", err.Error())
 		} else if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -48,23 +52,21 @@ func (f *Follower) resumeVerifier(ctx context.Context) (*verifier, error) {
 		}
 	}
 	v.resumeElectorate()
-	v.recordAuthority(nil) // the state of an earlier release lists none
-	x, err := openIndex(f.opts.FS, f.macFiles, &v.resumeState, v.waitForFreeSpace)
+	v.recordAuthority(nil) // stored data: the state of an earlier release lists none
+	v.store, err = ledgercopy.Open(f.opts.FS, f.Ledger(), f.macFiles, v.Epoch, v.IndexSize,
+		v.waitForFreeSpace)
 	if err != nil {
 		return nil, err
 	}
-	v.store = &ledgerCopy{runIndex: x, fs: f.opts.FS, dir: f.Ledger(), catalog: fileCatalog{
-		dir: f.Ledger(),
-	}}
 	v.stream, v.secrets = audit.NewStream(v.Point), &audit.Secrets{}
 	if err := v.openCopy(ctx, hasState); err != nil {
-		return nil, errors.Join(err, v.store.close())
+		return nil, errors.Join(err, v.store.Close())
 	}
 	f.setBlocked("") // it may have waited for free space
 	f.savedHead.Store(v.Signed)
 	store := v.store
-	store.files.CompleteInBackground(func(err error) { // so that no consumer waits for a sync
-		store.onFilesCompleted(err)
+	store.Files.CompleteInBackground(func(err error) { // so that no consumer waits for a sync
+		store.OnFilesCompleted(err)
 		if err == nil {
 			f.setBlocked("")
 		}
@@ -97,7 +99,7 @@ func (v *verifier) openCopy(ctx context.Context, hasState bool) error {
 		return err
 	}
 	if v.Signed == nil {
-		return v.macFiles.writeFile(stateName, &v.resumeState, nil)
+		return v.macFiles.WriteFile(macstore.StateName, &v.resumeState, nil)
 	}
 	if v.trustedCert() != nil && v.namesNewService() {
 		v.opts.Log.Warn("the given certificate is not of the service that this folder follows: it counts only if that service is recovered as this one")
@@ -126,17 +128,17 @@ func (v *verifier) auditOwnFiles(ctx context.Context) error {
 // truncateAfterHead opens the files at the head. end is the reason why their audit ended. Entries
 // after the head are set aside, unless they are only the unsigned rest of an interrupted write.
 func (v *verifier) truncateAfterHead(end *Fault) error {
-	ended, err := selectChunks(1, oldestFirst,
+	ended, err := ledgerdir.Select(1, ledgerdir.OldestFirst,
 		func(n chunk.Name) bool { return n.Last > v.headSeqno() }, v.Ledger())
 	if err != nil {
 		return err
 	}
-	w, err := ledgerDirs{dirs: []string{v.Ledger()}}.windowAt(v.headSeqno())
+	w, err := ledgerdir.Dirs{Paths: []string{v.Ledger()}}.WindowAt(v.headSeqno())
 	if err != nil {
 		return err
 	}
 	if end.Kind != Stalls && w.Last() > v.headSeqno() || len(ended) > 0 {
-		to, err := setAside(v.opts.Dir, v.headSeqno())
+		to, err := ledgercopy.SetAside(v.opts.Dir, v.headSeqno())
 		if err != nil {
 			return err
 		}
@@ -144,13 +146,13 @@ func (v *verifier) truncateAfterHead(end *Fault) error {
 			v.headSeqno(),
 			"to", to, "reason", end.Text)
 	}
-	if err := v.store.reopenHeadFile(v.headSeqno()); err != nil {
+	if err := v.store.ReopenHeadFile(v.headSeqno()); err != nil {
 		return err
 	}
 	if v.unsavedBytes > 0 {
-		if err := v.store.rewriteOpenFiles(); err != nil {
+		if err := v.store.RewriteOpenFiles(); err != nil {
 			return err
 		}
 	}
-	return v.store.openWriter(v.Signed)
+	return v.store.OpenWriter(v.Signed)
 }

@@ -8,10 +8,11 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/kv"
+	"concordat/node/tools/follow/internal/running"
 	"concordat/tests/fixture"
 )
 
-// Each of these nodes names a primary, as those of earlier releases do.
+// Each of these nodes names a primary, as one of CCF may.
 func TestARetiredNodeShowsNoRunningService(t *testing.T) {
 	authority, _ := newAuthority(t)
 	s := foundRuledService(t)
@@ -30,10 +31,10 @@ func TestARetiredNodeShowsNoRunningService(t *testing.T) {
 		"an election may undo that":     {retiring("Follower", "Signed"), 1},
 		"it has not handed over so far": {retiring("Leader", "Completed"), 1},
 	} {
-		search := &serviceSearch{retired: []string{"a"}}
-		search.addCerts(s.ServiceCert)
-		search.addURLs(s.serveCertified(authority, c.says))
-		fixture.Equal(t, len(search.findRunning(t.Context(), "successor")), c.want, name)
+		search := &running.Search{Retired: []string{"a"}}
+		search.AddCerts(s.ServiceCert)
+		search.AddURLs(s.serveCertified(authority, c.says))
+		fixture.Equal(t, len(search.FindRunning(t.Context(), "successor")), c.want, name)
 	}
 }
 
@@ -61,7 +62,7 @@ func TestTheSourceOfARetiredNodeIsAbandoned(t *testing.T) {
 		fixture.Check(t, f.CatchUp(t.Context()))
 		f.opts.Learn = true
 		fixture.Equal(t, f.isAbandoned(newTrackedSource(old)), isComplete)
-		fixture.Equal(t, len(f.newSearch().retired) == 1, isComplete)
+		fixture.Equal(t, len(f.newSearch().Retired) == 1, isComplete)
 		fixture.Check(t, f.Close())
 	}
 }

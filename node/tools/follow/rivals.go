@@ -14,6 +14,10 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/witness"
 	"concordat/node/tools/follow/alert"
+	"concordat/node/tools/follow/internal/running"
+	"concordat/node/tools/follow/jsonfile"
+	"concordat/node/tools/follow/memdir"
+	"concordat/node/tools/follow/verified"
 )
 
 // rival is another service of the ledger than that of the memory's root.
@@ -35,7 +39,7 @@ func (x *rootExchange) watchRivals(ctx context.Context, own *witness.Root, c *ex
 			continue
 		}
 		proven, err := x.storeForkProof(ctx, own, r)
-		c.addError(x.memory.forksDir(), err)
+		c.addError(x.memory.ForksDir(), err)
 		if proven || !r.hasPrimary {
 			continue
 		}
@@ -52,19 +56,19 @@ func (x *rootExchange) watchRivals(ctx context.Context, own *witness.Root, c *ex
 // certified it while the followed one still has a primary. Otherwise it returns nil.
 func (x *rootExchange) findRival(ctx context.Context, own *witness.Root, s *trackedSource) *rival {
 	v, state := x.follower.view.Load(), s.loadState()
-	r := &rival{id: keyID(state.Claim.Service), source: s, claim: state.Claim}
-	node, isNode := s.Source.(primaryProber)
+	r := &rival{id: verified.KeyID(state.Claim.Service), source: s, claim: state.Claim}
+	node, isNode := s.Source.(running.Prober)
 	isDown := state.ProbeFault != nil && state.ProbeFault.Kind == Unreachable
 	if !isNode || isDown || !r.claim.Open || r.id == own.Service ||
-		own.Service != keyID(v.trustedCert()) {
+		own.Service != verified.KeyID(v.trustedCert()) {
 		return nil
 	}
-	open := node.probePrimary(ctx)
-	r.hasPrimary = open != nil && open.id == r.id
+	open := node.ProbePrimary(ctx)
+	r.hasPrimary = open != nil && open.ID == r.id
 	if v.knowsService(r.claim.Service) {
 		return r
 	}
-	if r.hasPrimary && x.follower.newSearch().recognizes(open) &&
+	if r.hasPrimary && x.follower.newSearch().Recognizes(open) &&
 		x.callAnyNode(ctx, own.Service, checkPrimary) == nil {
 		return r
 	}
@@ -75,7 +79,7 @@ func (x *rootExchange) findRival(ctx context.Context, own *witness.Root, s *trac
 // of both services lie beside it, since no other file has that of a superseded one.
 func (x *rootExchange) storeForkProof(ctx context.Context, own *witness.Root,
 	r *rival) (proven bool, err error) {
-	dir, name := x.memory.forksDir(), fmt.Sprintf("%s%.8s-%.8s.json", forkPrefix, own.Service, r.id)
+	dir, name := x.memory.ForksDir(), fmt.Sprintf("%s%.8s-%.8s.json", memdir.ForkPrefix, own.Service, r.id)
 	trust := x.buildTrust(own, x.files)
 	trust.Services = append(trust.Services, r.id)
 	if hasForkProof(filepath.Join(dir, name), trust) {
@@ -86,9 +90,9 @@ func (x *rootExchange) storeForkProof(ctx context.Context, own *witness.Root,
 		return false, nil
 	}
 	for _, cert := range [][]byte{x.follower.view.Load().trustedCert(), r.claim.Service} {
-		err = errors.Join(err, replaceFile(dir, fmt.Sprintf("service-%.8s.pem", keyID(cert)), firstCert(cert)))
+		err = errors.Join(err, jsonfile.Replace(dir, fmt.Sprintf("service-%.8s.pem", verified.KeyID(cert)), firstCert(cert)))
 	}
-	err = errors.Join(err, replaceFile(dir, name, proof.Marshal()))
+	err = errors.Join(err, jsonfile.Replace(dir, name, proof.Marshal()))
 	return err == nil, err
 }
 

@@ -16,6 +16,10 @@ import (
 	"concordat/ledger/merkle"
 	"concordat/ledger/witness"
 	"concordat/node/tools/follow/alert"
+	"concordat/node/tools/follow/guard"
+	"concordat/node/tools/follow/jsonfile"
+	"concordat/node/tools/follow/memdir"
+	"concordat/node/tools/follow/verified"
 )
 
 // rootWriter writes the memory.
@@ -37,7 +41,7 @@ type rootWriter struct {
 func (k *rootWriter) updateMemory(ctx context.Context) {
 	var alerts []alert.Alert
 	alertOnError := func(subject string, err error) {
-		if errors.Is(err, ErrTurnedBack) {
+		if errors.Is(err, guard.ErrTurnedBack) {
 			alerts = append(alerts, alert.New(alert.TurnedBack, subject, "%v", err))
 		} else if err != nil && ctx.Err() == nil {
 			alerts = append(alerts, alert.New(alert.Trouble, subject, "%s: %v", subject, err))
@@ -81,7 +85,7 @@ func (k *rootWriter) restoreRoot() error {
 		return nil
 	}
 	text := root.Marshal()
-	stored, err := ReadUntrusted(k.memory.File(), func(found []byte) (*witness.Root, error) {
+	stored, err := jsonfile.Read(k.memory.File(), func(found []byte) (*witness.Root, error) {
 		if bytes.Equal(found, text) { // its signatures were verified before it was written
 			return root, nil
 		}
@@ -90,7 +94,7 @@ func (k *rootWriter) restoreRoot() error {
 	if err == nil && stored.ID == root.ID && stored.Digest == root.Digest {
 		return nil
 	}
-	if err := replaceFile(k.memory.dir, memoryRoot, text); err != nil {
+	if err := k.memory.Replace(memdir.RootFile, text); err != nil {
 		return err
 	}
 	k.follower.opts.Log.Warn("another program has removed or changed the memory, which the follower has written again: check its storage", "file", k.memory.File())
@@ -117,7 +121,7 @@ func (k *rootWriter) isCatchingUp(root *witness.Root) bool {
 // signature or the commit evidence cannot be had, and tries for them again.
 func (k *rootWriter) advanceRoot(ctx context.Context) error {
 	losses, errLosses := k.memory.Losses()
-	loose, files, err := k.memory.looseCheckpoints()
+	loose, files, err := k.memory.LooseCheckpoints()
 	if err := errors.Join(errLosses, err); err != nil {
 		return err
 	}
@@ -127,7 +131,7 @@ func (k *rootWriter) advanceRoot(ctx context.Context) error {
 		return errNext
 	}
 	root = k.addCommitEvidence(ctx, root.WithLosses(losses))
-	if errors.Is(errNext, ErrTurnedBack) {
+	if errors.Is(errNext, guard.ErrTurnedBack) {
 		_, err := k.writeRoot(ctx, root)
 		return errors.Join(errNext, err, k.writeLooseCheckpoints(loose))
 	}
@@ -153,7 +157,7 @@ func (k *rootWriter) writeRoot(ctx context.Context, root *witness.Root) (written
 	if err := k.follower.syncCopy(); err != nil {
 		return false, fmt.Errorf("%w: %w", errUnsynced, err)
 	}
-	if err := replaceFile(k.memory.dir, memoryRoot, text); err != nil {
+	if err := k.memory.Replace(memdir.RootFile, text); err != nil {
 		return false, err
 	}
 	k.root.Store(root)
@@ -172,7 +176,7 @@ func (k *rootWriter) nextRoot(old *witness.Root, losses []*witness.Loss) (*witne
 	if err != nil {
 		return old, err
 	}
-	edges := k.cachedEdges(keyID(head.Service))
+	edges := k.cachedEdges(verified.KeyID(head.Service))
 	root, err := witness.New(e, string(head.Service), edges)
 	switch {
 	case errors.Is(err, witness.ErrNotSigned):
@@ -188,8 +192,8 @@ func (k *rootWriter) nextRoot(old *witness.Root, losses []*witness.Loss) (*witne
 // checkSuccessor returns the new root if it may replace the old one.
 func (k *rootWriter) checkSuccessor(old, root *witness.Root, losses []*witness.Loss,
 	edges merkle.Edges) (*witness.Root, error) {
-	if l := findAcceptedLoss(losses, old, root.Service); l != nil {
-		return root, replaceFile(k.memory.dir, fmt.Sprintf("lost-%s.json", old.ID), old.Marshal())
+	if l := memdir.FindAcceptedLoss(losses, old, root.Service); l != nil {
+		return root, k.memory.Replace(fmt.Sprintf("lost-%s.json", old.ID), old.Marshal())
 	}
 	if root.ID.Seqno >= old.ID.Seqno {
 		switch on, err := old.On(edges); {
@@ -201,16 +205,16 @@ func (k *rootWriter) checkSuccessor(old, root *witness.Root, losses []*witness.L
 	} else if root.Service == old.Service || k.follower.Progress().Lag > 0 {
 		return old, nil // the copy is being fetched again
 	}
-	return old, fmt.Errorf("%w up to %s: the memory stays as it is; `concordat roots check` tells what is missing", ErrTurnedBack, old.ID)
+	return old, fmt.Errorf("%w up to %s: the memory stays as it is; `concordat roots check` tells what is missing", guard.ErrTurnedBack, old.ID)
 }
 
 // isServiceOpen reports whether the service that signed is open.
-func (k *rootWriter) isServiceOpen(head *Signature) (open bool) {
+func (k *rootWriter) isServiceOpen(head *verified.Signature) (open bool) {
 	k.follower.State(func(tx *kv.Tx) {
 		info, _, _ := tables.Service.Get(tx) // the audit reports a row that cannot be read
 		cert, err := keys.ParseCertPEM([]byte(info.Cert))
 		open = err == nil && info.Status == tables.ServiceOpen &&
-			keys.CertKeyID(cert) == keyID(head.Service)
+			keys.CertKeyID(cert) == verified.KeyID(head.Service)
 	})
 	return open
 }

@@ -61,7 +61,7 @@ func (f *Follower) observe() sourceplan.Observation {
 
 // readNextSource reads the source that the scheduler chooses, or waits a moment if none is ready.
 func (f *Follower) readNextSource(ctx context.Context, scheduler *sourceplan.Scheduler) error {
-	if err := f.verifier.store.backgroundError(); err != nil {
+	if err := f.verifier.store.BackgroundError(); err != nil {
 		return err
 	}
 	if scheduler.BeginLossCheck(time.Now()) {
@@ -95,7 +95,7 @@ func (f *Follower) runRead(ctx context.Context, s *trackedSource, read *sourcepl
 	ticker.Go(func() {
 		retry.Every(ctx, sourceplan.TickInterval, func(context.Context) {
 			if read.Tick(f.observe()) || f.sourcesOutdated.Load() ||
-				f.view.Load().store.backgroundError() != nil {
+				f.view.Load().store.BackgroundError() != nil {
 				stop()
 			}
 		})
@@ -134,7 +134,7 @@ func (f *Follower) CatchUp(ctx context.Context) error {
 			failed = errors.Join(failed, fmt.Errorf("%s: %w", s, faults[s]))
 		}
 	}
-	err := f.verifier.store.files.Wait()
+	err := f.verifier.store.Files.Wait()
 	return cmp.Or(ctx.Err(), err, failed)
 }
 
@@ -191,19 +191,19 @@ func (f *Follower) checkCopy() {
 	if s == nil {
 		return
 	}
-	restored, err := s.files.CheckFiles()
+	restored, err := s.Files.CheckFiles()
 	for _, name := range restored {
 		f.opts.Log.Warn("another program has removed, moved or replaced the open ledger file, which the follower has written again: exclude its folder from jobs that clean up files", "file", name)
 	}
 	if err != nil {
-		s.backgroundErr.Store(&err)
+		s.BackgroundErr.Store(&err)
 	}
 }
 
 // syncCopy makes the ledger files durable up to the head. Once it has failed it always does.
 func (f *Follower) syncCopy() error {
 	if s := f.view.Load().store; s != nil {
-		return s.files.Sync()
+		return s.Files.Sync()
 	}
 	return nil
 }

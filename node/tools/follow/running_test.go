@@ -14,6 +14,10 @@ import (
 	"concordat/ledger/witness"
 	"concordat/node/client"
 	"concordat/node/tools/follow/alert"
+	"concordat/node/tools/follow/feed"
+	"concordat/node/tools/follow/guard"
+	"concordat/node/tools/follow/internal/running"
+	"concordat/node/tools/follow/memdir"
 	"concordat/tests/fixture"
 )
 
@@ -40,10 +44,10 @@ func TestOnlyAProvenServiceWithAPrimaryRuns(t *testing.T) {
 		"and its own after it":   {other.serveCertified(theirs, claims("service_certificate", s.ServiceCert, other.ServiceCert)), 0},
 		"a borrowed endorsement": {other.serveCertified(theirs, claims("ca_endorsement", endorsement)), 0},
 	} {
-		search := new(serviceSearch)
-		search.addCerts(slices.Concat(s.ServiceCert, cert))
-		search.addURLs(c.url)
-		fixture.Equal(t, len(search.findRunning(t.Context(), next.Service.ID())), c.want, name)
+		search := new(running.Search)
+		search.AddCerts(slices.Concat(s.ServiceCert, cert))
+		search.AddURLs(c.url)
+		fixture.Equal(t, len(search.FindRunning(t.Context(), next.Service.ID())), c.want, name)
 	}
 }
 
@@ -54,9 +58,9 @@ func examineAsMember(t *testing.T, o Options, next *ruledService, urls ...string
 		URL: next.serveCertified(authority), ServiceCert: next.ServiceCert, Expired: true,
 	}))(t)
 	defer c.Close()
-	g := &Guard{Service: c, KnownURLs: urls}
-	return fixture.Must(g.examine(t.Context(), &client.ServiceInfo{Status: "Recovering"},
-		next.Service.ID(), []*Memory{MemoryIn(o.Dir)}))(t)
+	g := &guard.Guard{Service: c, KnownURLs: urls}
+	return fixture.Must(g.Examine(t.Context(), &client.ServiceInfo{Status: "Recovering"},
+		next.Service.ID(), []*memdir.Memory{memdir.In(o.Dir)}))(t)
 }
 
 func TestEveryKnownAddressIsAsked(t *testing.T) {
@@ -124,21 +128,21 @@ func TestEachRecoveryAlertsUntilItIsAcknowledged(t *testing.T) {
 		status := approveOnce(t, o, nil, s)
 		fixture.Equal(t, describeAlerts(status), "")
 		kind := slices.Index(alert.Kinds(), alert.Recovered)
-		return int(status.metricSeries()[0].Samples[kind].Value)
+		return int(metricSeries(status)[0].Samples[kind].Value)
 	}
 	fixture.Equal(t, alerts(), 0)
 	for range 2 {
 		earlier := s.began
 		s = s.recovered().open(1, 2)
 		fixture.Equal(t, alerts(), 1)
-		_, err := MemoryIn(o.Dir).AcknowledgeRecovery(earlier)
-		fixture.Fails(t, err, ErrNoSuchRecovery)
+		_, err := memdir.In(o.Dir).AcknowledgeRecovery(earlier)
+		fixture.Fails(t, err, memdir.ErrNoSuchRecovery)
 		fixture.Equal(t, alerts(), 1)
-		fixture.Must(MemoryIn(o.Dir).AcknowledgeRecovery(s.began))(t)
+		fixture.Must(memdir.In(o.Dir).AcknowledgeRecovery(s.began))(t)
 		fixture.Equal(t, alerts(), 0)
 	}
-	feed := printFeed(t, caughtUp(t, o), Feed{Filter: Filter{
-		Kinds: []string{kindRecovery}, Tables: []string{"public:notes"},
+	feed := printFeed(t, caughtUp(t, o), feed.Request{Filter: feed.Filter{
+		Kinds: []string{"recovery"}, Tables: []string{"public:notes"},
 	}})
 	fixture.Equal(t, strings.Count(feed, "\n"), 2, feed)
 	fixture.Equal(t, strings.Count(feed, `"kind":"recovery"`), 2, feed)

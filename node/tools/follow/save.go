@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"concordat/ledger/chunk"
+	"concordat/node/tools/follow/macstore"
 )
 
 // saveIfDue saves the state now and then, and at each change of trust. It does not wait for the
@@ -66,11 +67,11 @@ func (v *verifier) beginSave() {
 		return
 	}
 	go func() {
-		if err := errors.Join(store.files.Sync(), store.sync()); err != nil {
+		if err := errors.Join(store.Files.Sync(), store.SyncIndex()); err != nil {
 			done <- fmt.Errorf("%w: %w", errUnsynced, err)
 			return
 		}
-		err := v.macFiles.writeFile(stateName, &s, past)
+		err := v.macFiles.WriteFile(macstore.StateName, &s, past)
 		if err == nil {
 			v.savedHead.Store(s.Signed)
 		}

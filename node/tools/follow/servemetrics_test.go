@@ -6,12 +6,13 @@ import (
 	"net/http"
 	"testing"
 
+	"concordat/node/tools/follow/memdir"
 	"concordat/tests/fixture"
 )
 
 func TestOtherMachinesGetOnlyTheSeries(t *testing.T) {
 	w := new(Watcher)
-	w.status.Store(new(Status))
+	w.status.Store(new(memdir.Status))
 	l := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
 	runInBackground(t, func(ctx context.Context) error { return ServeMetrics(ctx, l, w) })
 	get := func(path, origin string) int {

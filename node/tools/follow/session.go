@@ -47,7 +47,7 @@ func (v *verifier) readFrom(ctx context.Context, from *trackedSource, until ledg
 	}
 	s.resumeIntake()
 	for ctx.Err() == nil && (until == 0 || v.headSeqno() < until) {
-		if err := v.store.backgroundError(); err != nil {
+		if err := v.store.BackgroundError(); err != nil {
 			return err
 		}
 		requestedAt := time.Now()
@@ -60,7 +60,8 @@ func (v *verifier) readFrom(ctx context.Context, from *trackedSource, until ledg
 			s.pauseIntake()
 		}
 		if err != nil {
-			from.failedRange = sourceplan.Range{From: max(v.headSeqno(), 1), To: s.buffer.nextSeqno()}
+			from.failedRange = sourceplan.Range{From: max(v.headSeqno(), 1),
+				To: s.buffer.nextSeqno()}
 			return err
 		}
 		if n < fullResponseBytes && until == 0 {
@@ -193,7 +194,9 @@ func (s *readSession) lookAhead(batch []ledger.Entry) error {
 		return err
 	}
 	s.source.successor.Store(ahead.successorAt(at, s.Signed))
-	s.source.updateState(s.Follower, func(c *sourceplan.Source) { c.LookedAhead(ahead.head.ID.Seqno) })
+	s.source.updateState(s.Follower, func(c *sourceplan.Source) {
+		c.LookedAhead(ahead.head.ID.Seqno)
+	})
 	s.buffer.discardBefore(ahead.head)
 	if ahead.route.IsProven() {
 		s.resetBuffer()

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"concordat/node/client"
+	"concordat/node/tools/follow/guard"
 	"concordat/tests/fixture"
 )
 
@@ -26,23 +27,12 @@ func TestOnlyASilentNodeIsNamed(t *testing.T) {
 	}))(t)
 	defer c.Close()
 	var lines []string
-	g := &Guard{Service: c, Notify: func(line string) { lines = append(lines, line) }}
+	g := &guard.Guard{Service: c, Notify: func(line string) { lines = append(lines, line) }}
 	g.KnownURLs = []string{
 		off.URL, strings.Replace(booting.URL, "http", "https", 1), s.serveCertified(authority),
 		s.serveCertified(authority, map[string]any{"primary_id": ""}),
 	}
-	fixture.Must(g.examine(t.Context(), &client.ServiceInfo{Status: "Recovering"},
+	fixture.Must(g.Examine(t.Context(), &client.ServiceInfo{Status: "Recovering"},
 		next.Service.ID(), nil))(t)
-	fixture.SlicesEqual(t, lines, []string{SilenceWarning("the node at " + off.URL)})
-}
-
-func TestANodeWithSeveralAddressesIsNamedOnce(t *testing.T) {
-	var nodes []client.NodeInfo
-	fixture.Decode(t, []byte(`[
-		{"rpcInterfaces":{"i":{"publishedAddress":"a:1"},"j":{"publishedAddress":"a:2"}}},
-		{"rpcInterfaces":{"i":{"publishedAddress":"a:1"},"j":{"publishedAddress":"a:2"}}},
-		{"rpcInterfaces":{"i":{"publishedAddress":"b:1"},"j":{"publishedAddress":"b:2"}}}]`), &nodes)
-	fixture.SlicesEqual(t,
-		nameSilent([]string{"https://a:1", "https://a:2", "https://b:2", "https://c:1"}, nodes),
-		[]string{"the node at https://a:1 and https://a:2", "the node at https://c:1"})
+	fixture.SlicesEqual(t, lines, []string{guard.SilenceWarning("the node at " + off.URL)})
 }

@@ -17,7 +17,10 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
+	"concordat/node/tools/follow/feed"
+	"concordat/node/tools/follow/internal/ledgerdir"
 	"concordat/node/tools/follow/internal/sourceplan"
+	"concordat/node/tools/follow/memdir"
 	"concordat/tests/fixture"
 )
 
@@ -94,17 +97,20 @@ func (d *slowDisk) cutPower(t *testing.T, dir string, chance *rand.Rand) {
 }
 
 func finalFiles(t *testing.T, f *Follower) int {
-	return len(fixture.Must(selectChunks(namesPerPass, oldestFirst, isFinal, f.Ledger()))(t))
+	return len(fixture.Must(ledgerdir.Select(ledgerdir.NamesPerPass, ledgerdir.OldestFirst,
+		ledgerdir.IsFinal, f.Ledger()))(t))
 }
 
 // startFeed runs a follower with one source, and returns its feed. Unlike Run it starts no sync
 // itself.
-func startFeed(t *testing.T, f *Follower) (feed func() string) {
+func startFeed(t *testing.T, f *Follower) (request func() string) {
 	name := filepath.Join(t.TempDir(), "feed")
 	runInBackground(t, func(ctx context.Context) error {
 		return f.verifier.readFrom(ctx, f.sources[0], 0)
 	})
-	runInBackground(t, func(ctx context.Context) error { return f.Append(ctx, name, Feed{}) })
+	runInBackground(t, func(ctx context.Context) error {
+		return f.Feeds().Append(ctx, name, feed.Request{})
+	})
 	return func() string {
 		synctest.Wait()
 		return string(fixture.File(t, name))
@@ -144,8 +150,8 @@ func TestOneRunMendsSeveralTornFiles(t *testing.T) {
 		chance := rand.New(rand.NewPCG(seed, 0))
 		after := r.options(t, r.node("node"))
 		synctest.Test(t, func(t *testing.T) { r.losePower(t, after.Dir, chance) })
-		fixture.Must(MemoryIn(after.Dir).Root())(t, seed)
-		files := fixture.Must(chunk.OpenDir(filepath.Join(after.Dir, ledgerFolder)))(t)
+		fixture.Must(memdir.In(after.Dir).Root())(t, seed)
+		files := fixture.Must(chunk.OpenDir(filepath.Join(after.Dir, ledgerdir.Folder)))(t)
 		if files.Walk(1, func(chunk.Item) error { return nil }) != nil {
 			gaps++
 		}
@@ -153,7 +159,7 @@ func TestOneRunMendsSeveralTornFiles(t *testing.T) {
 		fixture.Check(t, verifyAsBackup(t, after), seed)
 		f := caughtUp(t, after)
 		r.checkCopy(t, f)
-		fixture.Equal(t, printFeed(t, f, Feed{}), want, seed)
+		fixture.Equal(t, printFeed(t, f, feed.Request{}), want, seed)
 	}
 	fixture.Equal(t, gaps >= 10, true, gaps)
 }
@@ -178,7 +184,7 @@ func (r *recording) losePower(t *testing.T, to string, chance *rand.Rand) {
 		}
 	}
 	fixture.Check(t, os.CopyFS(to, os.DirFS(o.Dir)))
-	d.cutPower(t, filepath.Join(to, ledgerFolder), chance)
+	d.cutPower(t, filepath.Join(to, ledgerdir.Folder), chance)
 }
 
 // Other followers and backups read only the files that have their final names.

@@ -9,7 +9,9 @@ import (
 	"concordat/ledger/audit"
 	"concordat/ledger/keys"
 	"concordat/ledger/witness"
+	"concordat/node/tools/follow/internal/ledgercopy"
 	"concordat/node/tools/follow/internal/sourceplan"
+	"concordat/node/tools/follow/verified"
 )
 
 // resumeState is what the follower must know to continue after its head. Views share its slices, so
@@ -17,19 +19,18 @@ import (
 type resumeState struct {
 	// Epoch is in the MAC of each record of the index. It is new whenever the index begins anew.
 	Epoch  string
-	Signed *Signature   // the head
-	Point  *audit.Point // at the head
+	Signed *verified.Signature // the head
+	Point  *audit.Point        // at the head
 	// Services are those that the follower came to trust, oldest first. It trusts only the last.
 	Services []serviceIdentity
-	// Runs and Notes are the sizes of the index: its records, and the bytes of its notes.
-	Runs, Notes   int64
-	Evidence      []Evidence // of the trusted nodes
+	ledgercopy.IndexSize
+	Evidence      []verified.Evidence // of the trusted nodes
 	Discrepancies int
 	// LastDiscrepancy is the newest transaction with one. Revision is the replayRevision that
 	// counted them.
 	LastDiscrepancy ledger.TxID
 	Revision        int
-	Losses          []Loss
+	Losses          []verified.Loss
 	// Electorate has the changes of the members in the copy.
 	Electorate electorate.History `json:",omitzero"`
 	// Openings are those by approvals in the copy.
@@ -70,17 +71,8 @@ func (s *resumeState) trustedCert() []byte {
 
 // knowsService reports whether the follower trusts a service, or did so before a recovery.
 func (s *resumeState) knowsService(cert []byte) bool {
-	id := keyID(cert)
+	id := verified.KeyID(cert)
 	return slices.ContainsFunc(s.Services, func(s serviceIdentity) bool { return s.KeyID == id })
-}
-
-// keyID returns the id of the key in a PEM certificate, "" if there is none.
-func keyID(pem []byte) string {
-	cert, err := keys.ParseCertPEM(pem)
-	if err != nil {
-		return ""
-	}
-	return keys.CertKeyID(cert)
 }
 
 // isAuthority reports whether a PEM text has the certificate of a certificate authority.
@@ -91,7 +83,7 @@ func isAuthority(pem []byte) bool {
 
 // signersSince returns the key ids of the services that signed from a seqno on.
 func (s *resumeState) signersSince(from ledger.Seqno) []string {
-	ids := []string{keyID(s.Signed.Service)}
+	ids := []string{verified.KeyID(s.Signed.Service)}
 	for i, service := range s.Services {
 		if i+1 == len(s.Services) || s.Services[i+1].Began > from {
 			ids = append(ids, service.KeyID)

@@ -20,7 +20,28 @@ import (
 	"concordat/ledger/merkle"
 	"concordat/ledger/witness"
 	"concordat/node/cluster/membership"
+	"concordat/node/tools/follow/memdir"
+	"concordat/node/tools/follow/verified"
 )
+
+// listDoubts returns the doubts about the successors that sources have shown after the head.
+func (f *Follower) listDoubts() (list []memdir.Doubt) {
+	for _, source := range f.listSources() {
+		s := source.successor.Load()
+		if s == nil || s.after != f.Head() {
+			continue
+		}
+		d := memdir.Doubt{Service: s.service, Discrepancy: s.discrepancy}
+		isShown := verified.KeyID(source.loadState().Claim.Service) == s.service
+		if isShown { // evidence is not checked again and again for one that has ended
+			d.Unlisted = errorText(f.checkCode(s))
+		}
+		if d != (memdir.Doubt{Service: s.service}) && !slices.Contains(list, d) {
+			list = append(list, d)
+		}
+	}
+	return list
+}
 
 // recoveryStart is the first transaction of a recovered service.
 type recoveryStart struct {
@@ -54,8 +75,8 @@ func readRecoveryStart(entries []ledger.Entry) (*recoveryStart, error) {
 // None of its entries is in the copy. It does not change.
 type auditedSuccessor struct {
 	recoveryStart
-	service  string     // id of its key
-	after    *Signature // the follower's head, at which the lookahead began
+	service  string              // id of its key
+	after    *verified.Signature // the follower's head, at which the lookahead began
 	signedAt time.Time
 	// With a discrepancy the fields below are zero.
 	discrepancy string
@@ -73,13 +94,13 @@ type successorNode struct {
 
 // successorAt returns the successor at the lookahead's point, nil if there is none or it has
 // begun to open.
-func (s *lookahead) successorAt(at *audit.Point, after *Signature) *auditedSuccessor {
+func (s *lookahead) successorAt(at *audit.Point, after *verified.Signature) *auditedSuccessor {
 	if !at.Recovers() || !s.awaitsVote && s.discrepancy == "" || s.start == nil ||
 		s.start.id.Seqno != at.Began() {
 		return nil
 	}
 	found := &auditedSuccessor{
-		recoveryStart: *s.start, service: keyID(at.ServiceCert()), after: after,
+		recoveryStart: *s.start, service: verified.KeyID(at.ServiceCert()), after: after,
 		signedAt: s.head.Time, discrepancy: s.discrepancy,
 	}
 	if s.history == nil {
@@ -167,7 +188,7 @@ func (v *verifier) recordOpening() {
 	began, err := ledger.ParseTxID(info.CurrentServiceCreateTxID)
 	if err == nil && info.PreviousServiceIdentityVersion != nil {
 		v.Openings = append(slices.Clip(v.Openings), witness.Opening{
-			Service: keyID([]byte(info.Cert)), Began: began.Seqno,
+			Service: verified.KeyID([]byte(info.Cert)), Began: began.Seqno,
 			PreviousBegan: *info.PreviousServiceIdentityVersion,
 		})
 	}

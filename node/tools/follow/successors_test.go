@@ -30,6 +30,8 @@ import (
 	"concordat/ledger/witness"
 	"concordat/node/attest"
 	"concordat/node/client"
+	"concordat/node/tools/follow/internal/running"
+	"concordat/node/tools/follow/macstore"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/notary"
 )
@@ -224,7 +226,7 @@ func (s *ruledService) tally() *approval.Tally {
 func (s *ruledService) followerOptions() Options {
 	return Options{
 		Dir: filepath.Join(s.TempDir(), "copy"), ServiceCert: s.first, Replay: s.replayer,
-		MACKey: bytes.Repeat([]byte("k"), minKeyBytes), FS: &faultyDisk{FS: chunk.OS},
+		MACKey: bytes.Repeat([]byte("k"), macstore.MinKeyBytes), FS: &faultyDisk{FS: chunk.OS},
 		Verify: verifyTestEvidence,
 	}
 }
@@ -267,11 +269,11 @@ func (s *ruledService) sendApproval(_ context.Context, _, member string, message
 	return nil
 }
 
-func (s *ruledService) probePrimary(context.Context) *openService {
+func (s *ruledService) ProbePrimary(context.Context) *running.Service {
 	if !s.hasPrimary {
 		return nil
 	}
-	return &openService{id: s.Service.ID()}
+	return &running.Service{ID: s.Service.ID()}
 }
 
 // listHost lists code without a vote.

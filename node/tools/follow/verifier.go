@@ -15,7 +15,9 @@ import (
 	"concordat/ledger/audit"
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
+	"concordat/node/tools/follow/internal/ledgercopy"
 	"concordat/node/tools/follow/internal/sourceplan"
+	"concordat/node/tools/follow/verified"
 	"concordat/node/tools/recover/backup"
 )
 
@@ -35,7 +37,7 @@ type verifier struct {
 	stream  *audit.Stream   // at the head
 	history *history.Reader // has read everything before the head
 	secrets *audit.Secrets
-	store   *ledgerCopy
+	store   *ledgercopy.Copy
 	stopped <-chan struct{} // ends the wait for a full disk
 	paused  map[*trackedSource]pausedIntake
 
@@ -128,11 +130,11 @@ func (v *verifier) verifyAndStore(batch []ledger.Entry, s *lookahead) error {
 	}
 	v.Signed, v.Point, v.secrets = head, at, v.secrets.At(at, v.opts.RecoveryKeys)
 	v.inconsistent = false
-	if v.store.files == nil {
+	if v.store.Files == nil {
 		return nil
 	}
 	v.publishHead()
-	if err := v.store.files.Commit(head.ID.Seqno - 1); err != nil {
+	if err := v.store.Files.Commit(head.ID.Seqno - 1); err != nil {
 		return err
 	}
 	return v.saveIfDue()
@@ -148,16 +150,16 @@ func (v *verifier) trustService(at *audit.Point) {
 	if v.knowsService(cert) {
 		list = list[:len(list)-1] // its certificate was renewed
 	} else {
-		v.opts.Log.Info("following a service", "service", keyID(cert), "since", at.Began())
+		v.opts.Log.Info("following a service", "service", verified.KeyID(cert), "since", at.Began())
 		v.trustChanged = v.trustChanged || len(list) > 0 // the given certificate names the first
 	}
-	v.Services = append(list, serviceIdentity{keyID(cert), cert, at.Began()})
+	v.Services = append(list, serviceIdentity{verified.KeyID(cert), cert, at.Began()})
 }
 
 // storeBatch writes an audited batch, with what the follower finds in it.
-func (v *verifier) storeBatch(batch []ledger.Entry, head *Signature) error {
-	if v.store.files != nil {
-		if err := v.store.appendEntries(batch); err != nil {
+func (v *verifier) storeBatch(batch []ledger.Entry, head *verified.Signature) error {
+	if v.store.Files != nil {
+		if err := v.store.AppendEntries(batch); err != nil {
 			return err
 		}
 		if v.Signed == nil || !bytes.Equal(v.Signed.Service, head.Service) {
@@ -173,7 +175,7 @@ func (v *verifier) storeBatch(batch []ledger.Entry, head *Signature) error {
 	for i := range batch {
 		v.unsavedBytes += len(batch[i].Raw)
 	}
-	return v.store.appendRun(&v.resumeState, batch[:len(batch)-1], head, notes)
+	return v.store.AppendRun(&v.IndexSize, batch[:len(batch)-1], head, notes)
 }
 
 func (v *verifier) writeCert(cert []byte) error {
@@ -188,7 +190,7 @@ func (v *verifier) writeCert(cert []byte) error {
 // buildNotes reads the entries of a batch before its signature, and returns the notes on them as
 // JSON. The batch is the stream's last step.
 func (v *verifier) buildNotes(batch []ledger.Entry) ([]byte, error) {
-	notes, leaves := map[ledger.Seqno]*Note{}, v.stream.Leaves()
+	notes, leaves := map[ledger.Seqno]*verified.Note{}, v.stream.Leaves()
 	for i := range len(batch) - 1 {
 		ev, err := v.replayEntry(&batch[i], leaves[i])
 		if err != nil {
@@ -200,7 +202,7 @@ func (v *verifier) buildNotes(batch []ledger.Entry) ([]byte, error) {
 		for _, w := range batch[i].Public.Writes {
 			v.Electorate.Apply(batch[i].Seqno, w)
 		}
-		notes[batch[i].Seqno] = &Note{
+		notes[batch[i].Seqno] = &verified.Note{
 			Event: ev, Says: ev.Sentences, Nodes: v.updateEvidence(batch[i:]),
 		}
 		if isOpeningByApprovals(ev) {

@@ -17,6 +17,8 @@ import (
 	"concordat/node/host/outputs"
 	"concordat/node/tools/follow/alert"
 	"concordat/node/tools/follow/followerkeys"
+	"concordat/node/tools/follow/memdir"
+	"concordat/node/tools/follow/verified"
 	"concordat/node/tools/recover/backup"
 )
 
@@ -30,7 +32,7 @@ type WatchOptions struct {
 	// VotingKeyIsAbsent: the member's key was taken off this machine. A follower that has no key of
 	// its own then raises an alert.
 	VotingKeyIsAbsent bool
-	Registry          Registry
+	Registry          memdir.Registry
 	// Operator is the id of the organisation's operator, or "". Its nodes' code raises no alert.
 	Operator string
 	// AuthorityFile, unless "", gets the new certificate when members replace the authority in it.
@@ -55,7 +57,7 @@ type WatchOptions struct {
 type Watcher struct {
 	follower *Follower // from Run on
 	opts     WatchOptions
-	memory   *Memory
+	memory   *memdir.Memory
 
 	rootWriter rootWriter
 	approver   approver
@@ -67,19 +69,19 @@ type Watcher struct {
 	lastApproval atomic.Pointer[approvalResult] // written by approver
 	lastExchange atomic.Pointer[exchangeResult] // written by rootExchange
 	lastKeyring  atomic.Pointer[keyringResult]  // written by keyringKeeper
-	status       atomic.Pointer[Status]         // written by statusReporter
+	status       atomic.Pointer[memdir.Status]  // written by statusReporter
 	ownKey       atomic.Pointer[signer]         // as last read from KeyFile
 }
 
 // NewWatcher reads the memory in a follower's folder. It refuses one that is damaged, because a new
 // one could begin with an older ledger.
 func NewWatcher(dir string, o WatchOptions) (*Watcher, error) {
-	w := &Watcher{opts: o, memory: MemoryIn(dir)}
+	w := &Watcher{opts: o, memory: memdir.In(dir)}
 	w.rootWriter.Watcher, w.approver.Watcher, w.exchange.Watcher, w.reporter.Watcher = w, w, w, w
 	w.exchange.published = map[string]*witness.Root{}
 	root, err := w.memory.Root()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, damagedMemoryError(err)
+		return nil, memdir.DamagedMemoryError(err)
 	}
 	w.root.Store(root)
 	w.rootAlerts.Store(new([]alert.Alert))
@@ -95,9 +97,6 @@ const (
 	reportInterval = time.Second
 	// nearbyTimeout bounds a small request to a source nearby. Others get their Slack on top.
 	nearbyTimeout = 3 * time.Second
-	// contactTimeout bounds a small request on a new connection, over a link that is not known.
-	// With a round trip of 300 ms, each lost packet of the handshakes costs a second or more.
-	contactTimeout = 8 * time.Second
 	// signTimeout bounds one signature of a vault.
 	signTimeout = 20 * time.Second
 	// shutdownTimeout bounds what the watcher waits for when the follower ends.
@@ -108,7 +107,7 @@ const (
 // wrong is an alert, and never ends the follower.
 func (w *Watcher) Run(ctx context.Context, f *Follower) error {
 	w.follower, ctx = f, f.withShortcut(ctx)
-	w.memory.makeGuardFolders()
+	w.memory.MakeGuardFolders()
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	var loops sync.WaitGroup
@@ -177,7 +176,7 @@ func (w *Watcher) listNodes(service string) (list []serviceNode, some bool) {
 		}
 		some = true
 		switch node, state := (serviceNode{n.conn.Load(), s}), s.loadState(); {
-		case keyID(node.service) != service, w.follower.isAbandoned(s):
+		case verified.KeyID(node.service) != service, w.follower.isAbandoned(s):
 		case state.ProbeFault != nil && state.ProbeFault.Kind == Unreachable:
 			unreachable = append(unreachable, node)
 		case state.IsOwn:

@@ -20,12 +20,15 @@ import (
 	"concordat/node/attest"
 	"concordat/node/client"
 	"concordat/node/tools/follow/alert"
+	"concordat/node/tools/follow/internal/ledgerdir"
+	"concordat/node/tools/follow/jsonfile"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/recover/backup"
 	"concordat/tests/fixture"
 )
 
 // runWatcherOnce runs a follower and its watcher once, as --once does, and reads the status.
-func runWatcherOnce(t *testing.T, o Options, shared ...string) *Status {
+func runWatcherOnce(t *testing.T, o Options, shared ...string) *memdir.Status {
 	t.Helper()
 	f := fixture.Must(Open(t.Context(), o))(t)
 	fixture.Check(t, f.CatchUp(t.Context()))
@@ -34,10 +37,10 @@ func runWatcherOnce(t *testing.T, o Options, shared ...string) *Status {
 	}))(t)
 	fixture.Check(t, w.Run(t.Context(), f))
 	fixture.Check(t, f.Close())
-	return fixture.Must(MemoryIn(o.Dir).Status())(t)
+	return fixture.Must(memdir.In(o.Dir).Status())(t)
 }
 
-func alertSubjects(s *Status, kind alert.Kind) (subjects []string) {
+func alertSubjects(s *memdir.Status, kind alert.Kind) (subjects []string) {
 	for _, a := range s.Alerts {
 		if a.Kind == kind {
 			subjects = append(subjects, a.Subject)
@@ -63,8 +66,8 @@ func certOf(t *testing.T, r *witness.Root) string {
 }
 
 func TestOpenCountsOnlyForTheServiceThatGetsTheVote(t *testing.T) {
-	m, p := MemoryIn(t.TempDir()), loadForkProof(t)
-	fixture.Check(t, replaceFile(m.dir, memoryRoot, p.Short.Marshal()))
+	m, p := memdir.In(t.TempDir()), loadForkProof(t)
+	fixture.Check(t, m.Replace(memdir.RootFile, p.Short.Marshal()))
 	old, next := certOf(t, p.Short), certOf(t, p.Long)
 	check := func(memory, trusted, shown string) error {
 		g := newGuardAt(t, http.NotFound)
@@ -103,10 +106,10 @@ func TestASharedFolderCannotFillTheFollowersMemory(t *testing.T) {
 // The member on whose word a proof rests is likely to be removed, and the service to be recovered.
 func TestAStoredProofAlertsUntilItIsRemoved(t *testing.T) {
 	r, p := loadRecording(t, "trio_log"), loadForkProof(t)
-	o, name := r.options(t, r.node("node")), forkPrefix+"a-b.json"
+	o, name := r.options(t, r.node("node")), memdir.ForkPrefix+"a-b.json"
 	runWatcherOnce(t, o)
-	forks := MemoryIn(o.Dir).forksDir()
-	fixture.Check(t, replaceFile(forks, name, p.Marshal()))
+	forks := memdir.In(o.Dir).ForksDir()
+	fixture.Check(t, jsonfile.Replace(forks, name, p.Marshal()))
 	fixture.Equal(t, fmt.Sprint(alertSubjects(runWatcherOnce(t, o), alert.Fork)), "["+name+"]")
 
 	shared := filepath.Join(t.TempDir(), "shared") // there anybody may have made it
@@ -120,13 +123,13 @@ func TestARootThatHidesItsLedgerAlerts(t *testing.T) {
 	bare := func(r *witness.Root) *witness.Root {
 		return fixture.Must(witness.Parse(withField(t, r, "first", nil)))(t)
 	}
-	trust := NewTrust(p.Short)
+	trust := memdir.NewTrust(p.Short)
 	trust.Members = append(trust.Members, p.Long.Member)
-	ahead := fixture.Must(CompareRoots(p.Short, bare(p.Long), nil, trust))(t)
-	fixture.Equal(t, fmt.Sprint(ahead.Finding, " ", ahead.raisesAlert), "ahead true")
+	ahead := fixture.Must(memdir.CompareRoots(p.Short, bare(p.Long), nil, trust))(t)
+	fixture.Equal(t, fmt.Sprint(ahead.Finding, " ", ahead.RaisesAlert), "ahead true")
 	p.Short = bare(p.Short)
-	behind := new(Peer).applyProof(p, trust)
-	fixture.Equal(t, fmt.Sprint(behind.Finding, " ", behind.raisesAlert), "other_ledger true")
+	behind := new(memdir.Peer).ApplyProof(p, trust)
+	fixture.Equal(t, fmt.Sprint(behind.Finding, " ", behind.RaisesAlert), "other_ledger true")
 }
 
 func TestANodeThatCameAndWentMeanwhileAlerts(t *testing.T) {
@@ -185,14 +188,14 @@ func TestOnlyANewFlawOfAMDsFirmwareAlerts(t *testing.T) {
 func TestAFollowersFolderIsVerifiedAsABackup(t *testing.T) {
 	r := loadRecording(t, "recover_twice_log")
 	o := r.options(t, r.node("node"))
-	fixture.Equal(t, IsFollowerDir(o.Dir), false)
+	fixture.Equal(t, memdir.IsFollowerDir(o.Dir), false)
 	runWatcherOnce(t, o)
-	fixture.Equal(t, IsFollowerDir(o.Dir), true)
-	check, dir := &backup.Check{ServiceCert: o.ServiceCert}, filepath.Join(o.Dir, ledgerFolder)
-	fixture.Equal(t, fixture.Must(Verify(o.Dir, check))(t).Last, r.end())
+	fixture.Equal(t, memdir.IsFollowerDir(o.Dir), true)
+	check, dir := &backup.Check{ServiceCert: o.ServiceCert}, filepath.Join(o.Dir, ledgerdir.Folder)
+	fixture.Equal(t, fixture.Must(memdir.Verify(o.Dir, check))(t).Last, r.end())
 	refused := func(c *backup.Check, words string) {
 		t.Helper()
-		_, err := Verify(o.Dir, c)
+		_, err := memdir.Verify(o.Dir, c)
 		fixture.Fails(t, err, backup.ErrRefused)
 		fixture.Fails(t, err, words)
 	}

@@ -15,6 +15,7 @@ import (
 	"concordat/node/tools/audit/explorer"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/follow/alert"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/govern/console"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
@@ -87,7 +88,7 @@ func (w *testService) followerAlerts(t *testing.T, dir, flaw string) bool {
 		Interval: time.Hour, AlertTimeout: time.Hour,
 	}))(t)
 	fixture.Check(t, watcher.Run(t.Context(), f))
-	return slices.ContainsFunc(fixture.Must(follow.MemoryIn(dir).Status())(t).Alerts,
+	return slices.ContainsFunc(fixture.Must(memdir.In(dir).Status())(t).Alerts,
 		func(a alert.Alert) bool {
 			return a.Kind == alert.Weaker && a.Subject == flaw
 		})

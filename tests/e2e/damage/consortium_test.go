@@ -17,7 +17,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/node/client"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
@@ -214,7 +214,7 @@ func (c *consortium) cutPower() {
 }
 
 func (c *consortium) checkFollows(o *orgs.Org) error {
-	s, err := follow.MemoryIn(o.Path("follower")).Status()
+	s, err := memdir.In(o.Path("follower")).Status()
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,8 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/node/tools/develop/sandbox"
 	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/feed"
+	"concordat/node/tools/follow/macstore"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
@@ -117,7 +119,7 @@ func acceptLoss(o *organisation, url string, from ledger.Seqno, end ledger.TxID)
 	defer scripts.Close()
 	f := fixture.Must(follow.Open(o.Context(), follow.Options{
 		Dir: o.file("copy"), ServiceCert: cert, Replay: scripts,
-		MACKey:      fixture.Must(follow.LoadMACKey(o.file("copy.key")))(o),
+		MACKey:      fixture.Must(macstore.LoadKey(o.file("copy.key")))(o),
 		Sources:     []follow.Source{fixture.Must(follow.NewNode(url, cert))(o)},
 		AcceptsLoss: func(_ string, first ledger.Seqno) bool { return first == from },
 	}))(o)
@@ -125,7 +127,7 @@ func acceptLoss(o *organisation, url string, from ledger.Seqno, end ledger.TxID)
 	var all sync.WaitGroup
 	var ran, fed error
 	all.Go(func() { ran = f.Run(ctx) })
-	all.Go(func() { fed = f.Append(ctx, o.file("feed"), follow.Feed{}) })
+	all.Go(func() { fed = f.Feeds().Append(ctx, o.file("feed"), feed.Request{}) })
 	defer func() {
 		stop()
 		all.Wait()

@@ -16,6 +16,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/client/profile"
 	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/manual"
@@ -38,7 +39,7 @@ func takeKeysAway(t *testing.T, o *orgs.Org) string {
 func waitSignsWith(t *testing.T, o *orgs.Org, key string) {
 	t.Helper()
 	service.RetryUntil(t, "the follower of "+o.Name+" signs with "+key, func() error {
-		s, err := follow.MemoryIn(o.Path("follower")).Status()
+		s, err := memdir.In(o.Path("follower")).Status()
 		if err == nil && s.SignsWith != key {
 			err = fmt.Errorf("it signs with %q", s.SignsWith)
 		}
@@ -119,7 +120,7 @@ func TestVotingKeysStayOffline(t *testing.T) {
 	thief.waitRefused(t, alice)
 	next := stealKey(t, bob)
 	service.Wait(t, "the follower changes to the new key", func() bool {
-		root, err := follow.MemoryIn(bob.Path("follower")).Root()
+		root, err := memdir.In(bob.Path("follower")).Root()
 		return err == nil && root.Member == next.member && root.Follower == next.ID
 	})
 

@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"testing"
 
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/manual"
@@ -55,7 +55,7 @@ func TestCommandsFindAFollowerThatHasMoved(t *testing.T) {
 	// Neither a root alone nor another member's follower takes the place of the profile's.
 	unit.Follower.Kill()
 	bob.Run("concordat follow status --wait --reached " + commit).Prints("verified up to")
-	root := follow.MemoryIn(unit.Path("follower")).File()
+	root := memdir.In(unit.Path("follower")).File()
 	withMemory(bob, root).Run("concordat follow status").Prints("verified up to")
 	withMemory(alice, bob.Path("follower")).Run("concordat follow --once").Exits(0)
 }

@@ -20,7 +20,7 @@ import (
 	"concordat/ledger"
 	"concordat/node/client"
 	"concordat/node/nodeapi"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/robustness/oplog"
@@ -296,7 +296,7 @@ func (c *consortium) awaitFollowers(t *testing.T) {
 	last := c.lastCommitted(t)
 	for _, o := range c.members {
 		poll(t, fmt.Sprint("the follower of ", o.Name, " remembers ", last), func() error {
-			s, err := follow.MemoryIn(o.Path("follower")).Status()
+			s, err := memdir.In(o.Path("follower")).Status()
 			if err != nil {
 				return err
 			}

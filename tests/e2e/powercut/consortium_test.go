@@ -14,8 +14,8 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/witness"
 	"concordat/node/client"
-	"concordat/node/tools/follow"
 	"concordat/node/tools/follow/alert"
+	"concordat/node/tools/follow/memdir"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
@@ -161,8 +161,8 @@ func (c *consortium) verifyReceipt(path string, id ledger.TxID) {
 		path, c.authority, id)).Exits(0)
 }
 
-func followerStatus(o *orgs.Org) (*follow.Status, error) {
-	return follow.MemoryIn(o.Path("follower")).Status()
+func followerStatus(o *orgs.Org) (*memdir.Status, error) {
+	return memdir.In(o.Path("follower")).Status()
 }
 
 func refusalOf(successor string) string {

@@ -18,7 +18,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/receipt"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
@@ -171,7 +171,7 @@ func (o *org) waitRemembered(n *drill.Node) {
 	o.Helper()
 	want := n.Commit()
 	service.RetryUntil(o.TB, "the follower remembers "+want.String(), func() error {
-		r, err := follow.MemoryIn(o.dir()).Root()
+		r, err := memdir.In(o.dir()).Root()
 		if err == nil && (r.ID.View < want.View || r.ID.Seqno < want.Seqno || r.Member != o.ID ||
 			!r.Committed()) {
 			err = fmt.Errorf("it has %s", r.ID)

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
@@ -52,7 +52,7 @@ func TestAMemoryWithAVaultNeverGoesBack(t *testing.T) {
 
 	// The others open the service, and the follower's copy is lost. Its memory alone refuses.
 	c.Reopen(n, bob.Member, carol.Member)
-	memory := follow.MemoryIn(alice.dir()).File()
+	memory := memdir.In(alice.dir()).File()
 	seen := string(fixture.File(t, memory))
 	for _, name := range []string{"ledger", "follow"} {
 		fixture.Check(t, os.RemoveAll(filepath.Join(alice.dir(), name)))

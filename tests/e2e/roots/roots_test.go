@@ -17,7 +17,8 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/witness"
 	"concordat/node/client"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/guard"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/govern/console"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
@@ -70,7 +71,7 @@ func TestAnOlderCopyGetsNoVoteAndNoShare(t *testing.T) {
 		o.submitShare(at, 4, missing)
 	}
 	root := filepath.Join(t.TempDir(), "root.json") // on a laptop, without the ledger
-	fixture.Write(t, root, fixture.File(t, follow.MemoryIn(carol.dir()).File()))
+	fixture.Write(t, root, fixture.File(t, memdir.In(carol.dir()).File()))
 	carol.submitShare(at, 4, fmt.Sprintf("transactions from %d to ", first.Seqno), "--memory", root)
 	n.Kill()
 	c.Abort()
@@ -121,7 +122,7 @@ func TestALossThatMembersAcceptIsRecordedAndIsNoFork(t *testing.T) {
 		o.startFollower(serviceEndpoint{at.url, before.cert}, "--roots", shared)
 	}
 	alice.waitRemembered(n)
-	losses := fixture.Must(follow.MemoryIn(alice.dir()).Root())(t).Losses()
+	losses := fixture.Must(memdir.In(alice.dir()).Root())(t).Losses()
 	fixture.Equal(t, fmt.Sprint(len(losses), losses[0].Member, losses[0].From),
 		fmt.Sprint(1, alice.ID, first.Seqno))
 	alice.waitStatus(0, "ALERT recovered", carol.ID[:8]+"…: accepted_loss")
@@ -129,7 +130,7 @@ func TestALossThatMembersAcceptIsRecordedAndIsNoFork(t *testing.T) {
 	// Carol was not asked. Her follower stays where it was until she decides.
 	carol.waitStatus(4, "ALERT turned_back",
 		"and the ledger that this follower verified lacks that")
-	stuck := fixture.Must(follow.MemoryIn(carol.dir()).Root())(t)
+	stuck := fixture.Must(memdir.In(carol.dir()).Root())(t)
 	fixture.Equal(t, len(stuck.Checkpoints()) > 0, true, "she has a checkpoint")
 	fixture.Equal(t, stuck.CheckpointsToSign() == nil, true, "she has signed it")
 	carol.runAsMember(at, 4, "the transactions from "+first.String(), "roots", "check")
@@ -147,7 +148,7 @@ func TestALossThatMembersAcceptIsRecordedAndIsNoFork(t *testing.T) {
 func (o *org) declineLoss(t *testing.T, service *client.Client, from ledger.Seqno) {
 	c := &console.Console{
 		Service: service, Member: &client.Member{},
-		Guard: &follow.Guard{
+		Guard: &guard.Guard{
 			Memory: o.dir(), Accept: witness.Overrides{Loss: from},
 			ServiceCert: service.ServiceCert(), Service: service,
 			Notify: func(string) {},
@@ -157,7 +158,7 @@ func (o *org) declineLoss(t *testing.T, service *client.Client, from ledger.Seqn
 		},
 	}
 	_, err := c.Calls()["propose"](t.Context(), []byte(`{"text":"{}"}`))
-	fixture.Equal(t, len(fixture.Must(follow.MemoryIn(o.dir()).Losses())(t)), 0, "recorded losses")
+	fixture.Equal(t, len(fixture.Must(memdir.In(o.dir()).Losses())(t)), 0, "recorded losses")
 	fixture.Fails(t, err, fmt.Sprintf("no: accept the loss of the transactions from %d on", from))
 }
 
@@ -178,7 +179,7 @@ func TestTwoServicesOfOneLedgerAreProven(t *testing.T) {
 	bob.startFollower(two, "--listen", "127.0.0.1:0")
 	bob.waitRemembered(n)
 
-	roots := func(o *org) string { return follow.MemoryIn(o.dir()).File() }
+	roots := func(o *org) string { return memdir.In(o.dir()).File() }
 	alice.run(3, "its follower can compare", "roots", "compare", "copy", roots(bob),
 		"--member-cert", bob.cert())
 	bob.run(3, "stranger", "roots", "compare", "copy", roots(alice))
@@ -243,7 +244,7 @@ func TestAlertsAndRootsOnTheLedger(t *testing.T) {
 	alice.stop()
 	alice.run(5, "the follower does not run", "follow", "status", "copy", "--max-age", "1ns")
 
-	memory := follow.MemoryIn(alice.dir()).File()
+	memory := memdir.In(alice.dir()).File()
 	fixture.Write(t, memory, strings.Replace(string(fixture.File(t, memory)), `"index": `, `"index": 1`, 1))
 	alice.run(4, "put a good copy of it there", "follow", at.url, "--service-cert", at.cert, "--into", "copy")
 }

@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"testing"
 
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/guard"
 	"concordat/node/tools/govern/console"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
@@ -35,7 +35,7 @@ func TestARecoveryBesideTheRunningService(t *testing.T) {
 		"--previous-identity", one.cert, "--vote")
 	node := fixture.Must(n.Client())(t)
 	page := &console.Console{
-		Service: node, Member: bob.Member.Member, Guard: &follow.Guard{Service: node},
+		Service: node, Member: bob.Member.Member, Guard: &guard.Guard{Service: node},
 	}
 	_, err := page.Calls()["propose"](t.Context(), []byte(`{"text":"{}"}`))
 	fixture.Fails(t, err, runs)

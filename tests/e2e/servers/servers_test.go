@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
@@ -95,7 +95,7 @@ func TestEachRoleGetsOnlyItsKeyAndTheWorkstationKeepsNoLedger(t *testing.T) {
 // checkLinkRefuses tries the link with another key, and with its own for a file that no command
 // writes.
 func checkLinkRefuses(t *testing.T, o *orgs.Org) {
-	link := fixture.Must(follow.ReadLink(o.Path("follower_remote/link.json")))(t)
+	link := fixture.Must(memdir.ReadLink(o.Path("follower_remote/link.json")))(t)
 	post := func(cert, key []byte, body string) (*http.Response, error) {
 		transport := &http.Transport{TLSClientConfig: &tls.Config{
 			InsecureSkipVerify: true,

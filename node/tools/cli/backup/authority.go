@@ -14,7 +14,7 @@ import (
 
 	"concordat/ledger/base/textfile"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/recover/backup"
 )
@@ -50,7 +50,7 @@ func (a app) recallAuthorities(c *cobra.Command, path string, store backup.Store
 	}
 	if learnt := t.note.Load(c.Context()); learnt != nil {
 		t.current = learnt
-		return t, follow.ReplaceAuthorities(path, exported, string(learnt))
+		return t, memdir.ReplaceAuthorities(path, exported, string(learnt))
 	}
 	return t, nil
 }

@@ -20,7 +20,7 @@ import (
 	"concordat/node/host/config"
 	"concordat/node/host/docref"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/recover/backup"
 )
 
@@ -327,14 +327,14 @@ func (a app) verifyCmd() *cobra.Command {
 
 // verifyTarget audits a backup, or a follower's folder.
 func verifyTarget(ctx context.Context, k *backup.Check, target string) (*backup.Verdict, error) {
-	if !follow.IsFollowerDir(target) {
+	if !memdir.IsFollowerDir(target) {
 		return k.Verify(ctx)
 	}
 	var v *backup.Verdict
 	done := make(chan error, 1)
 	go func() { // the audit cannot be interrupted, and writes nothing
 		var err error
-		v, err = follow.Verify(target, k)
+		v, err = memdir.Verify(target, k)
 		done <- err
 	}()
 	select {
@@ -357,7 +357,7 @@ func (a app) restoreCmd() *cobra.Command {
 		Example: "  concordat backup restore /mnt/backup restored --service-cert service_cert.pem",
 		Args:    cmdutil.ExactArgs(2, "the location of the backup and a folder"),
 		RunE: func(c *cobra.Command, args []string) error {
-			if follow.IsFollowerDir(args[0]) {
+			if memdir.IsFollowerDir(args[0]) {
 				return cmdutil.Usagef("%s is a follower's folder, which needs no restoring: check it with backup verify, and copy its ledger and service_cert.pem, and its keyring if it has one", args[0])
 			}
 			return a.runVerification(c.Context(), &f, args[0],

@@ -15,7 +15,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/host/config"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/recover/backup"
 )
 
@@ -43,7 +43,7 @@ func (s *scrubFlags) validate(c *cobra.Command, target string) error {
 		return cmdutil.Usagef("--every %s: want more than 0", s.every)
 	case c.Flags().Changed("cpu-percent") && (s.percent < 1 || s.percent > 100):
 		return cmdutil.Usagef("--cpu-percent %d: want 1 to 100", s.percent)
-	case follow.IsFollowerDir(target) && (s.every > 0 || s.percent > 0 || len(s.sources) > 0):
+	case memdir.IsFollowerDir(target) && (s.every > 0 || s.percent > 0 || len(s.sources) > 0):
 		return cmdutil.Usagef("%s is a follower's folder: --repair-from, --every and --cpu-percent are for backups", target)
 	}
 	if s.every > 0 && s.percent == 0 {

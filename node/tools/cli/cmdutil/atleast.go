@@ -9,7 +9,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/witness"
 	"concordat/node/cluster/recovery/lineage"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/recover/backup"
 )
 
@@ -22,19 +22,19 @@ func ReadAtLeast(known string) (ledger.TxID, []*witness.Root, error) {
 	if id, err := ledger.ParseTxID(known); err == nil || known == "" {
 		return id, nil, nil
 	}
-	if _, err := follow.MemoryAt(known); err != nil {
+	if _, err := memdir.At(known); err != nil {
 		return ledger.TxID{}, nil,
 			Usagef("--at-least %q: %w, or the place of roots", known, ledger.ErrTxID)
 	}
 	if backup.IsBackupDir(known) {
 		id, err := backup.ClaimedEnd(context.Background(), backup.Dir(known))
-		roots, errRoots := follow.FindOtherRoots(known)
+		roots, errRoots := memdir.FindOtherRoots(known)
 		if err := cmp.Or(err, errRoots); err != nil {
 			return id, nil, fmt.Errorf("--at-least %s: %w", known, err)
 		}
 		return id, roots, nil
 	}
-	roots, err := follow.ReadRoots(known)
+	roots, err := memdir.ReadRoots(known)
 	if err != nil {
 		return ledger.TxID{}, nil, fmt.Errorf("--at-least: %w", err)
 	}

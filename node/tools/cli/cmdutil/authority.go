@@ -18,7 +18,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/client/profile"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 )
 
 // authorityTimeout bounds the question for the authorities, which only prepares later commands.
@@ -62,13 +62,13 @@ func updateAuthority(ctx context.Context, log io.Writer, p *profile.Profile, ser
 	limited, cancel := context.WithTimeout(ctx, authorityTimeout)
 	defer cancel()
 	shown, err := service.AuthorityCertificate(limited)
-	if err != nil && follow.IsRemote(p.Memory) && isUnchanged() {
-		return follow.MemoryOf(p.Memory).Refresh(ctx) == nil && !isUnchanged()
+	if err != nil && memdir.IsRemote(p.Memory) && isUnchanged() {
+		return memdir.Of(p.Memory).Refresh(ctx) == nil && !isUnchanged()
 	}
 	if err != nil || !continuesOverlap(cert, shown) || !isUnchanged() {
 		return false // the command reports a silent service
 	}
-	if err := follow.ReplaceAuthorities(file, cert, string(shown)); err != nil {
+	if err := memdir.ReplaceAuthorities(file, cert, string(shown)); err != nil {
 		fmt.Fprintf(log, "members are replacing the certificate authority, and %s is not up to date: %v\n", file, err)
 		return false
 	}
@@ -81,8 +81,8 @@ func isFollowed(p *profile.Profile) bool {
 	if p.Memory == "" {
 		return false
 	}
-	status, err := follow.MemoryIn(p.Memory).Status()
-	return err == nil && !status.IsStale(time.Now(), follow.MaxStatusAge)
+	status, err := memdir.In(p.Memory).Status()
+	return err == nil && !status.IsStale(time.Now(), memdir.MaxStatusAge)
 }
 
 // continuesOverlap reports whether the authorities that a node shows are the next step for a file:

@@ -16,7 +16,8 @@ import (
 	"concordat/ledger/witness"
 	"concordat/node/client"
 	"concordat/node/client/profile"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/guard"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/govern/attempts"
 	"concordat/node/tools/operate/knownurls"
 )
@@ -48,7 +49,7 @@ func (m *MemoryFlags) AddFlags(c *cobra.Command, env func(string) string) {
 // FollowerDir returns the folder of the member's follower: the one in CONCORDAT_MEMORY, or else
 // the profile's. It returns "" if there is none. The profile may be nil.
 func (a *App) FollowerDir(p *profile.Profile) string {
-	if path := a.Env("CONCORDAT_MEMORY"); path != "" && path != follow.NoMemory {
+	if path := a.Env("CONCORDAT_MEMORY"); path != "" && path != guard.NoMemory {
 		// A file is a root alone. A missing folder is for the command to report.
 		if info, err := os.Stat(path); err != nil || info.IsDir() {
 			return path
@@ -61,9 +62,9 @@ func (a *App) FollowerDir(p *profile.Profile) string {
 }
 
 // FollowerRegistry returns the folder in which this user's followers register their directories.
-func (a *App) FollowerRegistry() follow.Registry {
+func (a *App) FollowerRegistry() memdir.Registry {
 	if dir := a.StateDir(); dir != "" {
-		return follow.Registry(filepath.Join(dir, "followers"))
+		return memdir.Registry(filepath.Join(dir, "followers"))
 	}
 	return ""
 }
@@ -95,12 +96,12 @@ func (m *MemoryFlags) AcceptedLossSeqno() (ledger.Seqno, error) {
 
 // NewGuard returns the guard of a member's acts at a service. A client reaches a successor only
 // with that one's own certificate, by which the member vouches for its code.
-func (m *MemoryFlags) NewGuard(a *App, c *client.Client, member string) (*follow.Guard, error) {
+func (m *MemoryFlags) NewGuard(a *App, c *client.Client, member string) (*guard.Guard, error) {
 	from, err := m.AcceptedLossSeqno()
 	if err != nil {
 		return nil, err
 	}
-	g := &follow.Guard{
+	g := &guard.Guard{
 		Memory: m.Path, Registry: a.FollowerRegistry(), Accept: m.accept,
 		ServiceCert: c.ServiceCert(), Service: c,
 		MemberID: member, Notify: func(text string) { fmt.Fprintln(a.Err, text) },
@@ -160,10 +161,10 @@ func (m *MemoryFlags) GuardBallot(ctx context.Context, a *App, c *client.Client,
 // WithGuardExitCode marks an error of a guard with its exit code.
 func WithGuardExitCode(err error) error {
 	switch {
-	case errors.Is(err, follow.ErrTurnedBack), errors.Is(err, follow.ErrUnsafe):
+	case errors.Is(err, guard.ErrTurnedBack), errors.Is(err, guard.ErrUnsafe):
 		return Refused(err)
-	case errors.Is(err, witness.ErrUnproven), errors.Is(err, follow.ErrNotYet),
-		errors.Is(err, follow.ErrSilent):
+	case errors.Is(err, witness.ErrUnproven), errors.Is(err, guard.ErrNotYet),
+		errors.Is(err, memdir.ErrSilent):
 		return NotReady(err)
 	}
 	return err

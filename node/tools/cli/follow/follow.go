@@ -33,6 +33,10 @@ import (
 	"concordat/node/host/run"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/feed"
+	"concordat/node/tools/follow/macstore"
+	"concordat/node/tools/follow/memdir"
+	"concordat/node/tools/follow/webhook"
 	"concordat/node/tools/govern/founding"
 )
 
@@ -49,7 +53,7 @@ type followFlags struct {
 	recoveryKeys       []string
 	policy             cmdutil.EvidenceFlags
 
-	filter            follow.Filter
+	filter            feed.Filter
 	after, feed       string
 	listen, tokenFile string
 	metrics           string
@@ -242,7 +246,7 @@ func (f *followFlags) loadSealKey() ([]byte, error) {
 		}
 		name = dir + ".key"
 	}
-	key, err := follow.LoadMACKey(name)
+	key, err := macstore.LoadKey(name)
 	if err != nil {
 		return nil, fmt.Errorf("the key for sealing: %w: restore it, or name another file with --seal-key", err)
 	}
@@ -255,18 +259,18 @@ type followerTask func(context.Context, *follow.Follower) error
 // consumerTasks returns the tasks that pass the feed on. They also end when the follower has ended
 // and they have passed on everything.
 func (a app) consumerTasks(f *followFlags) (tasks []followerTask, err error) {
-	feed := follow.Feed{Filter: f.filter}
+	request := feed.Request{Filter: f.filter}
 	if f.after != "" {
-		if feed.After, err = ledger.ParseTxID(f.after); err != nil {
+		if request.After, err = ledger.ParseTxID(f.after); err != nil {
 			return nil, cmdutil.Usagef("--after %q: %w", f.after, err)
 		}
 	}
 	if f.feed != "" {
 		tasks = append(tasks, func(ctx context.Context, follower *follow.Follower) error {
 			if f.feed == "-" {
-				return follower.Print(ctx, cancelableWriter{ctx, a.Out}, feed)
+				return follower.Feeds().Print(ctx, cancelableWriter{ctx, a.Out}, request)
 			}
-			return follower.Append(ctx, f.feed, feed)
+			return follower.Feeds().Append(ctx, f.feed, request)
 		})
 	}
 	for _, address := range f.hooks {
@@ -274,14 +278,14 @@ func (a app) consumerTasks(f *followFlags) (tasks []followerTask, err error) {
 		if err != nil {
 			return nil, err
 		}
-		hook, err := follow.NewHook(address, secret)
+		hook, err := webhook.New(address, secret)
 		if err != nil {
 			return nil, cmdutil.UsageError(err)
 		}
 		hook.MaxBytes = int(min(f.hookMaxBytes, math.MaxInt32))
 		tasks = append(tasks, func(ctx context.Context, follower *follow.Follower) error {
-			err := follower.Post(ctx, hook, feed)
-			if errors.Is(err, follow.ErrGone) && !f.once {
+			err := hook.Post(ctx, follower.Feeds(), request)
+			if errors.Is(err, webhook.ErrGone) && !f.once {
 				return nil // the alert stays
 			}
 			return err
@@ -365,13 +369,13 @@ func (f *followFlags) addMetricsServer(ctx context.Context, tasks []followerTask
 // addLinkServer serves the member's workstation, if an export has put a link beside the folder.
 func (f *followFlags) addLinkServer(ctx context.Context, tasks []followerTask,
 	log *slog.Logger) ([]followerTask, error) {
-	link, err := follow.ReadLink(filepath.Clean(f.dir) + follow.LinkSuffix)
+	link, err := memdir.ReadLink(filepath.Clean(f.dir) + memdir.LinkSuffix)
 	if errors.Is(err, fs.ErrNotExist) || f.once {
 		return tasks, nil
 	} else if err != nil {
 		return nil, err
 	}
-	l, err := link.Listen()
+	l, err := follow.ListenOnLink(link)
 	if err != nil {
 		return nil, fmt.Errorf("the address for the member's commands: %w: free it, or export again with another --follower-address", err)
 	}
@@ -409,7 +413,7 @@ func (a app) runFollow(ctx context.Context, f *followFlags, files credential.Rea
 	if err != nil {
 		return withFollowExitCode(err)
 	}
-	o.AcceptsLoss, tasks = follow.MemoryIn(f.dir).AcceptsLoss, append(tasks, watcher.Run)
+	o.AcceptsLoss, tasks = memdir.In(f.dir).AcceptsLoss, append(tasks, watcher.Run)
 	l, token, err := f.openListener()
 	if err != nil {
 		return err
@@ -418,7 +422,7 @@ func (a app) runFollow(ctx context.Context, f *followFlags, files credential.Rea
 		defer l.Close()
 		tasks = append(tasks, func(ctx context.Context, follower *follow.Follower) error {
 			o.Log.Info("serving the feed", "url", "http://"+l.Addr().String()+"/feed")
-			return follow.Serve(ctx, l, watcher.Handle(follower.Routes(token)))
+			return follow.Serve(ctx, l, watcher.Handle(follower.Feeds().Routes(token)))
 		})
 	}
 	scripts := replay.New()
@@ -466,7 +470,7 @@ func runFollower(ctx context.Context, f *follow.Follower, once bool, tasks []fol
 			err := t(runCtx, f)
 			if runCtx.Err() != nil {
 				err = nil
-			} else if err != nil && !errors.Is(err, follow.ErrGone) {
+			} else if err != nil && !errors.Is(err, webhook.ErrGone) {
 				stop()
 			}
 			results <- err

@@ -11,6 +11,7 @@ import (
 	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/operate/knownurls"
 )
@@ -45,13 +46,13 @@ func (a app) checkNotLeftBehind(c *cobra.Command, p *profile.Profile) error {
 	if dir == p.Memory {
 		return nil
 	}
-	named, errRoot := follow.MemoryIn(dir).Root()
+	named, errRoot := memdir.In(dir).Root()
 	cert, errCert := cmdutil.CredentialReader(c).ReadCert(p.MemberCert)
 	member, errID := client.MemberIDOf(cert)
 	if cmp.Or(errRoot, errCert, errID) != nil || named.Member != member {
 		return nil // the variable is for another member's commands
 	}
-	if own, err := follow.MemoryIn(p.Memory).Root(); err == nil && own.ID.Seqno >= named.ID.Seqno {
+	if own, err := memdir.In(p.Memory).Root(); err == nil && own.ID.Seqno >= named.ID.Seqno {
 		return nil
 	}
 	return cmdutil.Refused(fmt.Errorf("your follower in %s (CONCORDAT_MEMORY) is ahead of this folder, and a member must have only one: run it there, as by its systemd unit", dir))
@@ -64,13 +65,13 @@ func (f *followFlags) isOneTime(own string) bool {
 	if !f.once || f.profile != nil && dir == f.profile.Memory {
 		return false
 	}
-	return !follow.IsFollowerDir(f.dir) ||
-		own != "" && hasRunSince(follow.MemoryIn(own), follow.MemoryIn(f.dir))
+	return !memdir.IsFollowerDir(f.dir) ||
+		own != "" && hasRunSince(memdir.In(own), memdir.In(f.dir))
 }
 
 // hasRunSince reports whether a follower has run after another one of the same member. Its report
 // of the keyring has then replaced the other's, whose files no erasure would wait for.
-func hasRunSince(later, earlier *follow.Memory) bool {
+func hasRunSince(later, earlier *memdir.Memory) bool {
 	root, errRoot := later.Root()
 	status, errStatus := later.Status()
 	otherRoot, errOtherRoot := earlier.Root()

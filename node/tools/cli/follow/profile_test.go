@@ -12,7 +12,7 @@ import (
 	"concordat/ledger/witness"
 	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/tests/fixture"
 )
 
@@ -47,7 +47,7 @@ func TestARunBesideTheMembersFollowerIsOneTime(t *testing.T) {
 	signed := fixture.Must(witness.ParseProof(fixture.File(t, file)))(t).Short
 	fixture.Equal(t, signed.Member != "", true)
 	lastRanAt := func(seconds int64, root *witness.Root) string {
-		status := fixture.Must(json.Marshal(follow.Status{At: time.Unix(seconds, 0)}))(t)
+		status := fixture.Must(json.Marshal(memdir.Status{At: time.Unix(seconds, 0)}))(t)
 		return fixture.Tree(t, t.TempDir(), map[string]string{
 			"follow/lock": "", "memory/status.json": string(status),
 			"memory/root.json": string(root.Marshal()),

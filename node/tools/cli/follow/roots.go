@@ -20,7 +20,8 @@ import (
 	"concordat/node/client"
 	"concordat/node/client/credential"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/jsonfile"
+	"concordat/node/tools/follow/memdir"
 )
 
 // RootsCommand returns `concordat roots` with all its commands.
@@ -90,7 +91,7 @@ func (a app) compareCmd() *cobra.Command {
 		Example: "  concordat roots compare copy bob_root.json --member-cert bob_cert.pem --proof fork.json",
 		Args:    cmdutil.ExactArgs(2, "your follower's folder and the file of the other root"),
 		RunE: func(c *cobra.Command, args []string) error {
-			m := follow.MemoryOf(args[0])
+			m := memdir.Of(args[0])
 			if err := m.Refresh(c.Context()); err != nil {
 				return err
 			}
@@ -102,19 +103,19 @@ func (a app) compareCmd() *cobra.Command {
 	return c
 }
 
-func (a app) compareRoots(f *trustFlags, m *follow.Memory, file, proof string) error {
+func (a app) compareRoots(f *trustFlags, m *memdir.Memory, file, proof string) error {
 	own, errOwn := m.Root()
 	losses, errLosses := m.Losses()
-	other, err := follow.ReadUntrusted(file, witness.Parse)
+	other, err := jsonfile.Read(file, witness.Parse)
 	if err := errors.Join(errOwn, errLosses, err); err != nil {
 		return err
 	}
 	own = own.WithLosses(losses)
-	trust := follow.NewTrust(own)
+	trust := memdir.NewTrust(own)
 	if err := f.loadInto(trust); err != nil {
 		return err
 	}
-	p, err := follow.CompareRoots(own, other, m.Edges(), trust)
+	p, err := memdir.CompareRoots(own, other, m.Edges(), trust)
 	if err != nil {
 		return err
 	}
@@ -127,7 +128,7 @@ func (a app) compareRoots(f *trustFlags, m *follow.Memory, file, proof string) e
 	}
 	err = a.Print(p, func(w io.Writer) { fmt.Fprintln(w, escape.Line(formatPeer(p))) })
 	switch {
-	case err != nil || p.Finding == follow.Agrees:
+	case err != nil || p.Finding == memdir.Agrees:
 		return err
 	case p.Finding == witness.Fork:
 		return cmdutil.Refused(fmt.Errorf("FORK: the proof is %s: keep it, and tell the other members", proof))
@@ -183,12 +184,12 @@ func (a app) verifyProof(f *trustFlags, file string, others []string) error {
 		return cmdutil.Usagef("--service-cert is missing: anybody can make two services that contradict each other")
 	}
 	trust := new(witness.Trust)
-	p, err := follow.ReadUntrusted(file, witness.ParseProof)
+	p, err := jsonfile.Read(file, witness.ParseProof)
 	if err := errors.Join(err, f.loadInto(trust)); err != nil {
 		return err
 	}
 	for _, location := range others {
-		roots, err := follow.ReadRoots(location)
+		roots, err := memdir.ReadRoots(location)
 		if err != nil {
 			return err
 		}

@@ -26,6 +26,7 @@ import (
 	"concordat/node/tools/follow"
 	"concordat/node/tools/follow/alert"
 	"concordat/node/tools/follow/followerkeys"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/recover/backup"
 )
@@ -111,19 +112,19 @@ func (a app) statusCmd() *cobra.Command {
 		},
 	}
 	cmdutil.UseProfile(c)
-	c.Flags().DurationVar(&maxAge, "max-age", follow.MaxStatusAge,
+	c.Flags().DurationVar(&maxAge, "max-age", memdir.MaxStatusAge,
 		"how long ago the follower may have run last; for one that cron starts with --once")
 	wait.addFlags(c)
 	return c
 }
 
 // fetchStatus returns the status of the follower that a folder stands for.
-func fetchStatus(ctx context.Context, dir string) (*follow.Status, error) {
-	s, err := follow.MemoryOf(dir).FetchStatus(ctx)
+func fetchStatus(ctx context.Context, dir string) (*memdir.Status, error) {
+	s, err := memdir.Of(dir).FetchStatus(ctx)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, cmdutil.Behind(fmt.Errorf("no follower has run in %s: name the folder of its --into", dir))
-	case errors.Is(err, follow.ErrSilent):
+	case errors.Is(err, memdir.ErrSilent):
 		return nil, cmdutil.Behind(fmt.Errorf("%w: start it, or open that port to this machine", err))
 	}
 	return s, err
@@ -172,7 +173,7 @@ func (a app) acknowledgeCmd() *cobra.Command {
 		Example: "  concordat follow acknowledge copy 2.4711",
 		Args:    cmdutil.ExactArgs(2, "the follower's folder and the transaction that its alert names"),
 		RunE: func(c *cobra.Command, args []string) error {
-			if err := follow.MemoryOf(args[0]).Refresh(c.Context()); err != nil {
+			if err := memdir.Of(args[0]).Refresh(c.Context()); err != nil {
 				return err
 			}
 			return a.acknowledge(args[0], args[1])
@@ -185,9 +186,9 @@ func (a app) acknowledge(dir, transaction string) error {
 	if err != nil {
 		return cmdutil.Usagef("%q: %w", transaction, err)
 	}
-	found, err := follow.MemoryOf(dir).AcknowledgeRecovery(id)
+	found, err := memdir.Of(dir).AcknowledgeRecovery(id)
 	switch {
-	case errors.Is(err, follow.ErrNoSuchRecovery):
+	case errors.Is(err, memdir.ErrNoSuchRecovery):
 		return a.acknowledgeDiscrepancies(dir, id)
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("no follower has run in %s: name the folder of its --into", dir)
@@ -200,7 +201,7 @@ func (a app) acknowledge(dir, transaction string) error {
 }
 
 func (a app) acknowledgeDiscrepancies(dir string, id ledger.TxID) error {
-	found, err := follow.MemoryOf(dir).Acknowledge(id)
+	found, err := memdir.Of(dir).Acknowledge(id)
 	if err != nil {
 		return err
 	}
@@ -210,7 +211,7 @@ func (a app) acknowledgeDiscrepancies(dir string, id ledger.TxID) error {
 	})
 }
 
-func writeStatus(w io.Writer, s *follow.Status) {
+func writeStatus(w io.Writer, s *memdir.Status) {
 	line := func(format string, args ...any) {
 		fmt.Fprintln(w, escape.Line(fmt.Sprintf(format, args...)))
 	}
@@ -251,7 +252,7 @@ func writeStatus(w io.Writer, s *follow.Status) {
 	}
 }
 
-func formatPeer(p *follow.Peer) string {
+func formatPeer(p *memdir.Peer) string {
 	who := p.From
 	if p.Root != "" && p.Member != "" && p.Finding != witness.UnknownSigner {
 		who = fmt.Sprintf("root %s of member %s", p.Root, cmdutil.ShortID(p.Member))

@@ -16,8 +16,8 @@ import (
 	"concordat/ledger/witness"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/follow"
 	"concordat/node/tools/follow/followerkeys"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/shared/outguard"
 )
@@ -155,7 +155,7 @@ func (f *followerKeyFlags) checkKeyFile(inForce string, makesKey bool) error {
 		return nil
 	}
 	name := file.FindForeign(inForce,
-		func(dir string) bool { return !f.isFileNamed || follow.IsFollowerDir(dir) })
+		func(dir string) bool { return !f.isFileNamed || memdir.IsFollowerDir(dir) })
 	if name == "" {
 		return nil
 	}

@@ -19,7 +19,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/host/config"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/operate/ownnode"
 	"concordat/node/tools/recover/backup"
 )
@@ -102,14 +102,14 @@ func (a app) runKeyringReport(ctx context.Context, f *keyringReportFlags, dirs [
 	return a.printKeyringReport(ctx, f, service, report, id)
 }
 
-func hasFollower(dir string) bool { return follow.IsFollowerDir(dir) || follow.IsRemote(dir) }
+func hasFollower(dir string) bool { return memdir.IsFollowerDir(dir) || memdir.IsRemote(dir) }
 
 // collectFiles returns all files of the organisation. It tells the follower of those that are not
 // in the folders which it watches, since its next report would drop them otherwise.
 func (f *keyringReportFlags) collectFiles(ctx context.Context,
 	dirs []string) ([]keyring.Name, error) {
 	watched := backup.KeyringDirs(ownnode.KeyringDirs(filepath.Dir(f.signer.MemberCert)))
-	if follow.IsRemote(f.follower) {
+	if memdir.IsRemote(f.follower) {
 		watched = nil // it sees no folder of this machine
 	} else if f.follower != "" {
 		watched = append(watched, config.KeyringBeside(filepath.Join(f.follower, "ledger")))
@@ -120,7 +120,7 @@ func (f *keyringReportFlags) collectFiles(ctx context.Context,
 	}
 	declared, err := further.RetainedKeyrings(ctx)
 	if err == nil && f.follower != "" {
-		err = follow.MemoryOf(f.follower).DeclareKeyrings(declared)
+		err = memdir.Of(f.follower).DeclareKeyrings(declared)
 	}
 	if err != nil {
 		return nil, err

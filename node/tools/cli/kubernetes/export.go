@@ -26,6 +26,7 @@ import (
 	"concordat/node/host/docref"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/operate/pods"
 	"concordat/node/tools/operate/supervise"
@@ -206,7 +207,7 @@ func (a app) placeInPod(f *exportFlags, folder *founding.Folder,
 
 func (a app) renderSecret(f *exportFlags, folder *founding.Folder, r pods.Release,
 	keys founding.Files, urls []string) ([]byte, error) {
-	link, errLink := follow.SetUpLink(folder.FollowerDir(), string(f.followerAddress))
+	link, errLink := memdir.SetUpLink(folder.FollowerDir(), string(f.followerAddress))
 	node, errNode := folder.NodePart(urls)
 	follower, errPublic := folder.PublicPart(urls, founding.FollowerDir)
 	if err := cmp.Or(errLink, errNode, errPublic); err != nil {

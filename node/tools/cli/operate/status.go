@@ -17,7 +17,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/operate/health"
 )
@@ -98,7 +98,7 @@ func (r *statusRunner) run(ctx context.Context) error {
 func (r *statusRunner) loadTarget(ctx context.Context) (t health.Target, err error) {
 	t.Probe = r.probe
 	isInPod := r.profile != nil && r.memory == r.profile.Memory &&
-		founding.IsExported(filepath.Dir(r.memory)) && !follow.IsRemote(r.memory)
+		founding.IsExported(filepath.Dir(r.memory)) && !memdir.IsRemote(r.memory)
 	if r.memory != "none" && !isInPod {
 		t.Memory = r.memory
 	}

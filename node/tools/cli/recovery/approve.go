@@ -16,7 +16,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/guard"
 	"concordat/node/tools/recover/approve"
 	"concordat/node/tools/recover/recoveryplan"
 	"concordat/node/tools/recover/restore"
@@ -143,7 +143,7 @@ func (a app) newApproval(ctx context.Context, f *approveFlags) (_ *approve.Appro
 			return nil, err
 		}
 	}
-	o.NewGuard = func(c *client.Client) (*follow.Guard, error) {
+	o.NewGuard = func(c *client.Client) (*guard.Guard, error) {
 		return f.memory.NewGuard(a.App, c, o.Member.ID)
 	}
 	if f.recoveryKey != "" || f.share != "" {

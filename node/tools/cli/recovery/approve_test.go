@@ -4,7 +4,8 @@ import (
 	"testing"
 
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/guard"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/recover/approve"
 	"concordat/tests/fixture"
 )
@@ -16,8 +17,8 @@ func TestTheQuestionAsksAboutSilentNodes(t *testing.T) {
 
 func TestEachErrorOfAnApprovalHasItsExitCode(t *testing.T) {
 	for err, want := range map[error]int{
-		approve.ErrUnknownCode: cmdutil.ExitRefused, follow.ErrTurnedBack: cmdutil.ExitRefused,
-		approve.ErrNothingToApprove: cmdutil.ExitNotReady, follow.ErrSilent: cmdutil.ExitNotReady,
+		approve.ErrUnknownCode: cmdutil.ExitRefused, guard.ErrTurnedBack: cmdutil.ExitRefused,
+		approve.ErrNothingToApprove: cmdutil.ExitNotReady, memdir.ErrSilent: cmdutil.ExitNotReady,
 		approve.ErrShareNeeded: cmdutil.ExitUsage,
 		approve.ErrDeclined:    cmdutil.ExitError, approve.ErrOtherSuccessor: cmdutil.ExitError,
 	} {

@@ -21,6 +21,7 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/follow/followerkeys"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/govern/move"
 	"concordat/node/tools/operate/supervise"
@@ -84,17 +85,17 @@ func (a app) runExport(ctx context.Context, address string) (err error) {
 	if err := folder.CheckFollowerKey(ctx); err != nil {
 		return cmdutil.Refused(err)
 	}
-	if s.Link, err = follow.SetUpLink(folder.FollowerDir(), address); err != nil {
+	if s.Link, err = memdir.SetUpLink(folder.FollowerDir(), address); err != nil {
 		return err
 	}
 	defer func() {
 		if !founding.HasUnits(".") { // the first export has failed, so the follower stays here
-			err = errors.Join(err, follow.RemoveLink(folder.FollowerDir()))
+			err = errors.Join(err, memdir.RemoveLink(folder.FollowerDir()))
 		}
 	}()
 	r := &exportReport{Files: map[units.Role]string{}, isOpen: folder.IsComplete()}
 	runningNode := folder.FetchRunningNode(ctx)
-	hasFollower := follow.MemoryOf(s.FollowerDir()).Refresh(ctx) == nil
+	hasFollower := memdir.Of(s.FollowerDir()).Refresh(ctx) == nil
 	if r.Removed, err = a.catchUp(ctx, s, runningNode != "", hasFollower); err != nil {
 		return err
 	}
@@ -129,7 +130,7 @@ func checkFolder(folder *founding.Folder, address string) error {
 		return cmdutil.UsageError(founding.ErrExported)
 	case len(folder.Profile.URLs) == 0:
 		return cmdutil.Usagef("this folder has no service: run `concordat init service` or `concordat join` first")
-	case address == "" && !follow.IsRemote(folder.FollowerDir()):
+	case address == "" && !memdir.IsRemote(folder.FollowerDir()):
 		return cmdutil.Usagef("say where this machine will reach your follower: --follower-address HOST:PORT, or 127.0.0.1:8600 if it runs here")
 	}
 	isRunning := follow.IsRunning(folder.FollowerDir())

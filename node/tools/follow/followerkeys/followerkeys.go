@@ -96,7 +96,8 @@ const mark = "This is the key of a Concordat follower.\n"
 // have no follower's key, or "". inForce is the certificate that the member has named now, or "".
 // isFollowerDir recognises the folder of a follower.
 func (f File) FindForeign(inForce string, isFollowerDir func(string) bool) string {
-	// Releases up to 0.6.0 wrote no mark. Unlike keygen, they wrote no certificate either.
+	// Stored data: the key files of releases up to 0.6.0 have no mark. Unlike those of keygen, they
+	// have no certificate beside them.
 	if dir, ok := strings.CutSuffix(string(f), fileSuffix); ok && isFollowerDir(dir) {
 		if _, err := os.Stat(dir + "_cert.pem"); errors.Is(err, fs.ErrNotExist) {
 			return ""
@@ -168,7 +169,7 @@ func Ensure(ctx context.Context, c *client.Client, m *client.Member, f File,
 	status, err := c.FollowerKey(ctx, m.ID)
 	refusal, answered := errors.AsType[*client.ServiceError](err)
 	switch {
-	case answered && refusal.Status == http.StatusNotFound: // an older node
+	case answered && refusal.Status == http.StatusNotFound: // a node of CCF
 		return nil
 	case err != nil, !status.Allowed, status.Named && status.Cert == "":
 		return err

@@ -12,7 +12,7 @@ import (
 
 	"concordat/ledger/keys"
 	"concordat/node/client"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/guard"
 	"concordat/node/tools/shared/webui"
 )
 
@@ -44,7 +44,7 @@ type Console struct {
 	// pages show. They have no secrets: key files are named, not read.
 	ServiceFlags, SignerFlags string
 	// Guard checks the memory of the member's follower before a vote or a proposal; nil for none.
-	Guard *follow.Guard
+	Guard *guard.Guard
 	// ConfirmSigning tells the terminal what will be signed. An error is the person's no.
 	ConfirmSigning func(ctx context.Context, what string) error
 

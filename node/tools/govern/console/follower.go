@@ -4,13 +4,13 @@ import (
 	"context"
 	"time"
 
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 )
 
 // followerStatus is one follower of this organisation.
 type followerStatus struct {
 	Memory string         `json:"memory"`
-	Status *follow.Status `json:"status"` // nil with a fault
+	Status *memdir.Status `json:"status"` // nil with a fault
 	Stale  bool           `json:"stale"`  // it does not run
 	Fault  string         `json:"fault,omitempty"`
 }
@@ -25,7 +25,7 @@ func (c *Console) listFollowers(ctx context.Context) ([]followerStatus, error) {
 		if s, err := m.FetchStatus(ctx); err != nil {
 			w.Fault = err.Error()
 		} else {
-			w.Status, w.Stale = s, s.IsStale(time.Now(), follow.MaxStatusAge)
+			w.Status, w.Stale = s, s.IsStale(time.Now(), memdir.MaxStatusAge)
 		}
 		list = append(list, w)
 	}

@@ -17,7 +17,8 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/nodeapi"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/guard"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/operate/health"
 	"concordat/tests/fixture"
 )
@@ -78,9 +79,9 @@ func TestHealthyNeedsAllFacts(t *testing.T) {
 	c := newConsoleOfOneNode(t, "")
 	fixture.Equal(t, fixture.Must(c.fetchVerdict(t.Context()))(t).State, "healthy")
 
-	unmounted, registry := filepath.Join(t.TempDir(), "unmounted"), follow.Registry(t.TempDir())
+	unmounted, registry := filepath.Join(t.TempDir(), "unmounted"), memdir.Registry(t.TempDir())
 	fixture.Check(t, registry.Register("m", unmounted))
-	for _, c.Guard = range []*follow.Guard{
+	for _, c.Guard = range []*guard.Guard{
 		{Memory: unmounted}, {Registry: registry, MemberID: "m"},
 	} {
 		v := fixture.Must(c.fetchVerdict(t.Context()))(t)

@@ -28,6 +28,8 @@ import (
 	"concordat/node/cluster"
 	"concordat/node/tools/enclave/nodeevidence"
 	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/macstore"
+	"concordat/node/tools/follow/verified"
 	"concordat/node/tools/govern/founding"
 )
 
@@ -45,7 +47,7 @@ type Audit struct {
 
 	// Present is the service at the end of the audited ledger, and Head its last signature.
 	Present *founding.Present
-	Head    *follow.Signature
+	Head    *verified.Signature
 	// IsOver tells that the last ReadNode left no copy that a later audit could go on with.
 	IsOver bool
 
@@ -95,7 +97,7 @@ func (x *Audit) run(ctx context.Context, from follow.Source) error {
 }
 
 func (x *Audit) follow(ctx context.Context, from follow.Source) error {
-	key, err := follow.LoadMACKey(x.followerDir + ".key")
+	key, err := macstore.LoadKey(x.followerDir + ".key")
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"concordat/ledger/base/retry"
 	"concordat/node/host/outputs"
 	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/govern/founding"
 )
 
@@ -68,7 +69,7 @@ func (r *Rebuild) Run(ctx context.Context, ledgerDirs []string) (*Rebuilt, error
 		return nil, err
 	}
 	at = r.Addresses.WithSeat(at, x.Present.SeatOf(folder.Card.Identity))
-	r.describeCopy(x, folder.Card.Identity, isNew && !follow.IsRemote(folder.FollowerDir()))
+	r.describeCopy(x, folder.Card.Identity, isNew && !memdir.IsRemote(folder.FollowerDir()))
 	return &Rebuilt{folder, x.Present, at, x.Head.Time}, folder.Settle(x.Present, at, r.URLs)
 }
 

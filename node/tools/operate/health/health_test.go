@@ -14,8 +14,8 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/nodeapi"
-	"concordat/node/tools/follow"
 	"concordat/node/tools/follow/alert"
+	"concordat/node/tools/follow/memdir"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )
@@ -97,7 +97,7 @@ func TestSummarize(t *testing.T) {
 			Network:  &nodeapi.Network{Status: tables.ServiceOpen, Primary: "n", Cert: lasting, Approval: &nodeapi.ApprovalRule{}},
 			Progress: []nodeapi.Progress{alive, alive, alive},
 			Member:   &client.MemberInfo{Status: "Active"},
-			Follower: &follow.Status{At: now, Remembered: "2.9"}, Readiness: readyReport(),
+			Follower: &memdir.Status{At: now, Remembered: "2.9"}, Readiness: readyReport(),
 		}
 		c.change(f)
 		s := Summarize(f, now)

@@ -16,7 +16,7 @@ import (
 	"concordat/ledger/refusal"
 	"concordat/ledger/witness"
 	"concordat/node/client"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/guard"
 )
 
 // reportDelay is how long holders may take to remove an expired file and to report that.
@@ -87,7 +87,7 @@ func (s *Summary) judgeMissingKeys(k *keyring.Status) {
 
 func (s *Summary) judgeMissingKeyring(k *keyring.Status) {
 	problem, condition := "no node has loaded its keyring", "if that lasts, "
-	gap := follow.FindKeyringGap(*k.Record, k.Nodes)
+	gap := guard.FindKeyringGap(*k.Record, k.Nodes)
 	switch {
 	case gap == nil:
 		s.Keyring = "not loaded yet, although a node has a file of it"

@@ -25,7 +25,7 @@ import (
 	"concordat/node/nodeapi"
 	"concordat/node/serve/scheduler"
 	"concordat/node/storage/scrub"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/govern/roster"
 )
@@ -96,7 +96,7 @@ type Facts struct {
 	// FollowerKeyFrom is the entry in which the member named its follower's key, 0 without a key.
 	FollowerKeyFrom ledger.Seqno
 
-	Follower      *follow.Status
+	Follower      *memdir.Status
 	FollowerFault error
 }
 
@@ -471,8 +471,8 @@ func (f *Facts) readFollower(ctx context.Context) {
 	if f.Memory == "" {
 		return
 	}
-	var m *follow.Memory
-	if m, f.FollowerFault = follow.MemoryAt(f.Memory); f.FollowerFault == nil {
+	var m *memdir.Memory
+	if m, f.FollowerFault = memdir.At(f.Memory); f.FollowerFault == nil {
 		f.Follower, f.FollowerFault = m.FetchStatus(ctx)
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"concordat/node/cluster/recovery/readiness"
 	"concordat/node/nodeapi"
 	"concordat/node/storage/scrub"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )
@@ -105,7 +105,7 @@ func TestUnseenChanges(t *testing.T) {
 	snapshot := change(20, "a b c")
 	snapshot.Inexact = true
 	fixture.Contains(t, says(snapshot), "unknown")
-	f.Follower = &follow.Status{Electorate: electorate.History{Written: 19}}
+	f.Follower = &memdir.Status{Electorate: electorate.History{Written: 19}}
 	fixture.Contains(t, says(snapshot), "unknown")
 	f.Follower.Electorate.Written = 20
 	fixture.Equal(t, says(snapshot), "")

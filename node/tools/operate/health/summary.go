@@ -13,8 +13,8 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger/base/escape"
 	"concordat/ledger/keys"
-	"concordat/node/tools/follow"
 	"concordat/node/tools/follow/alert"
+	"concordat/node/tools/follow/memdir"
 )
 
 // Severity says how bad a problem is. A later one is worse.
@@ -284,7 +284,7 @@ func judgeFollower(f *Facts, now time.Time) (Severity, string) {
 		return Behind, "your follower begins to verify the ledger once the service is open"
 	case errors.Is(f.FollowerFault, fs.ErrNotExist):
 		return Behind, "your follower has never run"
-	case errors.Is(f.FollowerFault, follow.ErrSilent):
+	case errors.Is(f.FollowerFault, memdir.ErrSilent):
 		return Behind, quote(f.FollowerFault)
 	case f.FollowerFault != nil:
 		return Behind, "your follower's status cannot be read: " + quote(f.FollowerFault)
@@ -296,7 +296,7 @@ func judgeFollower(f *Facts, now time.Time) (Severity, string) {
 		return Critical, "your follower alerts: " + quote(alerts[i].Text)
 	}
 	switch {
-	case f.Follower.IsStale(now, follow.MaxStatusAge):
+	case f.Follower.IsStale(now, memdir.MaxStatusAge):
 		return Behind, "your follower has not run since " + f.Follower.At.UTC().Format(time.RFC3339)
 	case slices.ContainsFunc(alerts, func(a alert.Alert) bool { return a.Kind == alert.Lag }):
 		return Behind, "your follower lacks " + escape.Plural(f.Follower.Lag, "transaction", "transactions")

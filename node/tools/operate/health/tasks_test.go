@@ -11,6 +11,7 @@ import (
 	"concordat/node/cluster/boot"
 	"concordat/node/nodeapi"
 	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/tests/fixture"
 )
 
@@ -26,7 +27,7 @@ func TestStatusSaysWhoMustDoWhat(t *testing.T) {
 	keyless := func(verified string, lag uint64, isAllowed bool) func(*Facts) {
 		return func(f *Facts) {
 			f.AllowsFollowerKeys, f.FollowerKeyFrom = isAllowed, 20
-			f.Follower = &follow.Status{
+			f.Follower = &memdir.Status{
 				At: time.Now(), Verified: verified, Remembered: verified, Lag: lag,
 				SignsWith: follow.SignsWithVotingKey,
 			}

@@ -8,7 +8,7 @@ import (
 
 	"concordat/node/client"
 	"concordat/node/client/profile"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/operate/seeds"
 )
 
@@ -21,7 +21,7 @@ func readFollowedURLs(p *profile.Profile) []string {
 	if p.Memory == "" {
 		return nil
 	}
-	status, err := follow.MemoryOf(p.Memory).Status()
+	status, err := memdir.Of(p.Memory).Status()
 	if err != nil {
 		return nil
 	}

@@ -23,8 +23,8 @@ import (
 	"concordat/node/client/profile"
 	"concordat/node/cluster/boot"
 	"concordat/node/host/config"
-	"concordat/node/tools/follow"
 	"concordat/node/tools/follow/followerkeys"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/govern/attempts"
 	"concordat/node/tools/govern/founding"
 )
@@ -146,7 +146,7 @@ func (v Volume) FillProfile(part founding.Files) error {
 }
 
 // LinkFile lets the member's workstation reach the follower.
-const LinkFile = founding.FollowerDir + follow.LinkSuffix
+const LinkFile = founding.FollowerDir + memdir.LinkSuffix
 
 // FillClient is FillProfile for a backup job or a test, which serves no link. Such a client learns
 // a new authority only during an overlap, so it also takes one that it has never had from the part.
@@ -157,13 +157,13 @@ func (v Volume) FillClient(part founding.Files) error {
 		return err
 	}
 	own, _ := textfile.ReadBounded(v.path(founding.AuthorityFile), textfile.MaxTextSize)
-	former, _ := textfile.ReadBounded(v.path(follow.FormerAuthorityFile), textfile.MaxTextSize)
+	former, _ := textfile.ReadBounded(v.path(memdir.FormerAuthorityFile), textfile.MaxTextSize)
 	known, _ := keys.ParseCertsPEM(slices.Concat(own, former))
 	offered, _ := keys.ParseCertsPEM(part[founding.AuthorityFile])
 	if n := len(offered); n == 0 || slices.ContainsFunc(known, offered[n-1].Equal) {
 		return nil
 	}
-	return follow.ReplaceAuthorities(v.path(founding.AuthorityFile), own,
+	return memdir.ReplaceAuthorities(v.path(founding.AuthorityFile), own,
 		string(part[founding.AuthorityFile]))
 }
 

@@ -18,7 +18,7 @@ import (
 	"concordat/node/cluster/boot"
 	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/host/config"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/operate/pods"
 )
@@ -28,7 +28,7 @@ type Source struct {
 	*founding.Folder
 	// URLs are the known addresses of the service.
 	URLs []string
-	Link *follow.Link
+	Link *memdir.Link
 }
 
 // Exports returns one export for each role that the organisation has. A backup job needs an open
@@ -116,7 +116,7 @@ const sealKeySuffix = ".key"
 func (s *Source) followerExport(files founding.Files) (*Export, error) {
 	e := &Export{Manifest: Manifest{Role: Follower}, Files: files, Data: map[string]string{}}
 	files[pods.LinkFile] = s.Link.Marshal()
-	if !follow.IsFollowerDir(s.FollowerDir()) {
+	if !memdir.IsFollowerDir(s.FollowerDir()) {
 		return e, nil
 	}
 	return e, errors.Join(addData(e.Data, founding.FollowerDir, s.FollowerDir()),
@@ -170,12 +170,12 @@ func (s *Source) RemoveNodeData() (removed []string, err error) {
 // at least as much as the copy here.
 func (s *Source) RemoveFollowerData() (removed []string, err error) {
 	dir := s.FollowerDir()
-	status, errStatus := follow.MemoryOf(dir).Status()
-	if !follow.IsFollowerDir(dir) || errStatus != nil {
+	status, errStatus := memdir.Of(dir).Status()
+	if !memdir.IsFollowerDir(dir) || errStatus != nil {
 		return nil, nil
 	}
 	remembered, err := ledger.ParseTxID(status.Remembered)
-	own, errOwn := follow.MemoryIn(dir).Root()
+	own, errOwn := memdir.In(dir).Root()
 	if err != nil || errOwn == nil && lineage.Later(own.ID, remembered) {
 		return nil, nil
 	}

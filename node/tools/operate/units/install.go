@@ -19,8 +19,8 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/node/attest/platform"
 	"concordat/node/host/config"
-	"concordat/node/tools/follow"
 	"concordat/node/tools/follow/followerkeys"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/operate/pods"
 )
@@ -170,7 +170,7 @@ func (i *installation) finish() error {
 }
 
 func (i *installation) installFollower() error {
-	if !follow.IsFollowerDir(i.path(founding.FollowerDir)) || i.isUnfinished() {
+	if !memdir.IsFollowerDir(i.path(founding.FollowerDir)) || i.isUnfinished() {
 		if err := i.copyData(); err != nil {
 			return err
 		}

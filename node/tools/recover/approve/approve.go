@@ -18,7 +18,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/attest"
 	"concordat/node/client"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/guard"
 	"concordat/node/tools/recover/recoveryplan"
 )
 
@@ -40,8 +40,8 @@ type Options struct {
 	// NewCode has the digests of code that may run although the ledger does not list it.
 	NewCode []string
 	// NewGuard returns a guard at a service, with the member's followers and accepted risks.
-	NewGuard func(*client.Client) (*follow.Guard, error)
-	// HasBackup is that of follow.Guard.
+	NewGuard func(*client.Client) (*guard.Guard, error)
+	// HasBackup is that of guard.Guard.
 	HasBackup bool
 	// OpenShare decrypts the member's share. It is called only for a service that has passed all
 	// checks, and may be nil for a member without a share.
@@ -194,7 +194,7 @@ func (r *Approval) review(ctx context.Context, n *contact) error {
 	}
 	r.o.Person.Show(kept)
 	for _, node := range silent {
-		r.tell(follow.SilenceWarning(node))
+		r.tell(guard.SilenceWarning(node))
 	}
 	if !r.o.Person.Agrees(ctx, silent) {
 		return ErrDeclined
@@ -204,7 +204,7 @@ func (r *Approval) review(ctx context.Context, n *contact) error {
 }
 
 // newGuard returns the guard for a successor whose certificate may have come from a stranger.
-func (r *Approval) newGuard(n *contact) (*follow.Guard, error) {
+func (r *Approval) newGuard(n *contact) (*guard.Guard, error) {
 	g, err := r.o.NewGuard(n.Client)
 	if err != nil {
 		return nil, err

@@ -10,11 +10,12 @@ import (
 
 	"concordat/ledger/witness"
 	"concordat/node/client"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/guard"
+	"concordat/node/tools/follow/memdir"
 )
 
-// The two classes of errors. The member's follow.Guard adds errors of its own, such as
-// follow.ErrTurnedBack for a ledger that was rolled back.
+// The two classes of errors. The member's guard.Guard adds errors of its own, such as
+// guard.ErrTurnedBack for a ledger that was rolled back.
 var (
 	// ErrRefused means that a service or a share has failed a check.
 	ErrRefused = errors.New("a check has failed")
@@ -81,9 +82,9 @@ func isPassing(err error) bool {
 	isClosed := is(syscall.ECONNREFUSED, client.ErrInvalid) ||
 		isAnswer && s.Code == "FrontendNotOpen"
 	switch {
-	case is(ErrRefused, ErrNothingToApprove, follow.ErrTurnedBack, follow.ErrUnsafe):
+	case is(ErrRefused, ErrNothingToApprove, guard.ErrTurnedBack, guard.ErrUnsafe):
 		return false
-	case is(ErrNotReady, witness.ErrUnproven, follow.ErrNotYet, follow.ErrSilent),
+	case is(ErrNotReady, witness.ErrUnproven, guard.ErrNotYet, memdir.ErrSilent),
 		isClosed && !is(client.ErrUnknown):
 		return true
 	case isAnswer:

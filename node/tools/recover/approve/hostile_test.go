@@ -18,7 +18,8 @@ import (
 	"concordat/node/attest/virtual"
 	"concordat/node/client"
 	"concordat/node/tools/enclave/nodeevidence"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/guard"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/recover/recoveryplan"
 	"concordat/tests/fixture"
 )
@@ -75,8 +76,8 @@ func newScene(t *testing.T, status string, hasPin bool) *scene {
 		VerifyNode: func(id string, row *tables.NodeInfo, _ time.Time) (*attest.Claims, error) {
 			return nodeevidence.VerifyRow(s.verifiers, id, row)
 		},
-		NewGuard: func(c *client.Client) (*follow.Guard, error) {
-			return &follow.Guard{
+		NewGuard: func(c *client.Client) (*guard.Guard, error) {
+			return &guard.Guard{
 				Memory: s.memory, KnownURLs: s.knownURLs, Service: c, ServiceCert: c.ServiceCert(),
 			}, nil
 		},
@@ -151,7 +152,7 @@ func TestAGenuineSuccessorGetsTheShare(t *testing.T) {
 			s.addHolder(otherProgram)
 		},
 		"whose certificate the member brings": func(s *scene) {
-			s.VerifyPin, s.memory = nil, follow.NoMemory
+			s.VerifyPin, s.memory = nil, guard.NoMemory
 			s.trust(s.id.PEM)
 		},
 	} {
@@ -200,7 +201,7 @@ var hostileSuccessors = map[string]struct {
 	}, ErrNothingToApprove, "does not certify"},
 
 	"a member who knows no code": {early, func(s *scene) {
-		s.VerifyPin, s.memory = nil, follow.NoMemory
+		s.VerifyPin, s.memory = nil, guard.NoMemory
 	}, ErrNoKnownCode, "nothing shows"},
 	"a follower's copy that lists planted code": {early, func(s *scene) {
 		s.VerifyPin, s.own.evidence = nil, prove(s.t, otherProgram, s.node)
@@ -243,22 +244,22 @@ var hostileSuccessors = map[string]struct {
 	"no previous service": {early, func(s *scene) { s.previous = "" }, ErrUnknownPrevious, "names no"},
 	"a stranger's ledger under the member's certificate": {early, func(s *scene) {
 		s.become(found(s.t, claimsOf(s.t, knownProgram)).grown().recovered(), s.lost.id.PEM)
-	}, follow.ErrTurnedBack, "--accept-loss"},
+	}, guard.ErrTurnedBack, "--accept-loss"},
 	"a ledger that was rolled back": {early, func(s *scene) {
 		s.become(s.older.recovered(), s.lost.id.PEM)
-	}, follow.ErrTurnedBack, "from 2.3 to 2.4 are missing"},
+	}, guard.ErrTurnedBack, "from 2.3 to 2.4 are missing"},
 	"a fork of the same length": {early, func(s *scene) {
 		s.become(s.older.grown().recovered(), s.lost.id.PEM)
-	}, follow.ErrTurnedBack, "from 2.3 to 2.4 are missing"},
+	}, guard.ErrTurnedBack, "from 2.3 to 2.4 are missing"},
 	"a ledger that the follower has outgrown": {always, func(s *scene) {
 		s.lost.grown().writeFollower(s.memory)
-	}, follow.ErrTurnedBack, "from 2.5 to 2.6 are missing"},
+	}, guard.ErrTurnedBack, "from 2.5 to 2.6 are missing"},
 	"the receipt of another successor": {always, func(s *scene) {
 		s.firstReceipt = s.lost.recovered().receipt()
 	}, nil, "prove"},
 	"an earlier service that still has a primary": {always, func(s *scene) {
 		s.knownURLs = []string{serve(s.lost, nil, statusOpen).url}
-	}, follow.ErrUnsafe, "--accept-fork"},
+	}, guard.ErrUnsafe, "--accept-fork"},
 	"another successor than the reviewed one": {late, func(s *scene) {
 		s.become(s.lost.recovered(), s.lost.id.PEM)
 	}, ErrOtherSuccessor, "has gone on"},
@@ -318,7 +319,7 @@ func TestAMemberHelpsNoSecondSuccessor(t *testing.T) {
 			s.become(s.lost.recovered(), s.lost.id.PEM)
 			s.status, s.proposal, s.shares = status, nil, nil
 		}}
-		fixture.Fails(t, fixture.Err(s.run()), follow.ErrTurnedBack)
+		fixture.Fails(t, fixture.Err(s.run()), guard.ErrTurnedBack)
 		fixture.Equal(t, s.signed, 0, "signed requests")
 	})
 }
@@ -327,6 +328,6 @@ func TestAReviewLeavesNoTraceInTheMemory(t *testing.T) {
 	s := newScene(t, statusRecovering, false)
 	s.declines = true
 	fixture.Fails(t, fixture.Err(s.run()), ErrDeclined)
-	names := fixture.Must(os.ReadDir(filepath.Dir(follow.MemoryIn(s.memory).File())))(t)
+	names := fixture.Must(os.ReadDir(filepath.Dir(memdir.In(s.memory).File())))(t)
 	fixture.Equal(t, len(names), 1, names)
 }

@@ -18,7 +18,7 @@ import (
 	"concordat/ledger/secret"
 	"concordat/ledger/witness"
 	"concordat/node/attest"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )
@@ -123,7 +123,7 @@ func (s service) writeCopy(dir string) {
 func (s service) writeFollower(dir string) {
 	s.writeCopy(dir)
 	root := fixture.Must(witness.New(s.fromEnd(0), string(s.id.PEM), s.edges()))(s.t)
-	file := follow.MemoryIn(dir).File()
+	file := memdir.In(dir).File()
 	fixture.Check(s.t, os.MkdirAll(filepath.Dir(file), 0o755))
 	fixture.Write(s.t, file, fixture.Must(root.WithReceipt(s.receipt()))(s.t).Marshal())
 }

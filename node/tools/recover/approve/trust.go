@@ -19,7 +19,7 @@ import (
 	"concordat/node/attest"
 	"concordat/node/client"
 	"concordat/node/cluster/membership"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/govern/founding"
 )
 
@@ -35,7 +35,7 @@ type memberTrust struct {
 
 // followerMemory is what one follower has verified.
 type followerMemory struct {
-	*follow.Memory
+	*memdir.Memory
 	root *witness.Root
 	// tables are those of its copy at the root, nil until they are needed.
 	tables *history.Reader
@@ -56,13 +56,13 @@ func loadTrust(ctx context.Context, o *Options) (*memberTrust, error) {
 	}
 	g.HasBackup, g.Notify = o.HasBackup, func(string) {} // the review tells it
 	memories, err := g.FetchMemories(ctx)
-	if errors.Is(err, follow.ErrSilent) {
+	if errors.Is(err, memdir.ErrSilent) {
 		return nil, mark(ErrNotReady, err)
 	} else if err != nil {
 		return nil, fmt.Errorf("%w: --memory none decides without it", err)
 	}
 	for _, m := range memories {
-		roots, err := follow.ReadRoots(m.File()) // one, with its checkpoints
+		roots, err := memdir.ReadRoots(m.File()) // one, with its checkpoints
 		if err != nil {
 			return nil, fmt.Errorf("the memory of your follower: %w: --memory none decides without it", err)
 		}

@@ -18,7 +18,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/witness"
 	"concordat/node/cluster/recovery/lineage"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/operate/ownnode"
 	"concordat/node/tools/recover/recoveryplan"
@@ -79,11 +79,11 @@ func (s *Recovery) listCopies() (dirs []string, err error) {
 // usually ahead of the last backup.
 func (s *Recovery) FetchFollowersCopy(ctx context.Context, scratch string) {
 	memory := s.Folder.Profile.Memory
-	if !follow.IsRemote(memory) || follow.MemoryOf(memory).Refresh(ctx) != nil {
+	if !memdir.IsRemote(memory) || memdir.Of(memory).Refresh(ctx) != nil {
 		return // readRemembered warns of a silent one
 	}
 	s.fetched = filepath.Join(scratch, "follower")
-	err := follow.MemoryOf(memory).FetchLedger(ctx, filepath.Join(s.fetched, "ledger"))
+	err := memdir.Of(memory).FetchLedger(ctx, filepath.Join(s.fetched, "ledger"))
 	if err != nil {
 		s.Warn(fmt.Sprintf("only a part of your follower's ledger was fetched: %v", err))
 	}
@@ -147,15 +147,15 @@ func (s *Recovery) PrepareLedger(ctx context.Context) error {
 // readRemembered returns the root of the folder's follower, and that of one on another machine.
 func (s *Recovery) readRemembered(ctx context.Context) (roots []*witness.Root, err error) {
 	dir := s.Folder.Profile.Memory
-	memories := []*follow.Memory{follow.MemoryIn(dir)}
-	if follow.IsRemote(dir) {
-		memories = append(memories, follow.MemoryOf(dir))
+	memories := []*memdir.Memory{memdir.In(dir)}
+	if memdir.IsRemote(dir) {
+		memories = append(memories, memdir.Of(dir))
 	}
 	for _, m := range memories {
 		if err := m.Refresh(ctx); err != nil {
 			s.Warn(fmt.Sprintf("%v, so the backup is compared only with the last root that you fetched", err))
 		}
-		found, err := follow.ReadRoots(m.File())
+		found, err := memdir.ReadRoots(m.File())
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("the memory of your follower: %w", err)
 		}

@@ -19,7 +19,7 @@ import (
 	"concordat/ledger"
 	"concordat/node/client"
 	"concordat/node/host/outputs"
-	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/memdir"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/ports"
 	"concordat/tests/manual"
@@ -304,7 +304,7 @@ func (o *Org) Boot() {
 // WaitFollowing waits until the follower remembers a root, and has no alert.
 func (o *Org) WaitFollowing() {
 	o.t.Helper()
-	memory := follow.MemoryOf(o.Path("follower"))
+	memory := memdir.Of(o.Path("follower"))
 	service.RetryUntil(o.t, "the follower of "+o.Name+" follows", func() error {
 		s, err := memory.FetchStatus(o.t.Context())
 		if err == nil && (s.Remembered == "" || len(s.Alerts) > 0) {
