@@ -17,10 +17,10 @@ import (
 var hard = regexp.MustCompile(`(?i)\b(whoever|nobody)\b|, of which\b`)
 
 // retired are words of the project's own, for which the guides use the field's: unauthorised
-// client, leadership, genesis configuration, deprioritised as leader, commit stall, membership
-// slot, fix, rejects requests.
+// client, leadership, genesis configuration, deprioritised as leader, commit stall, fix, rejects
+// requests. A node's place among the voters is its seat, in the guides as in code and messages.
 var retired = regexp.MustCompile(`(?i)\b(strangers?|the\s+lead|charters?|outranked|standstill|` +
-	`seats?|mend(s|ed|ing)?|turn(s|ed|ing)?\s+work\s+away)\b`)
+	`membership\s+slots?|mend(s|ed|ing)?|turn(s|ed|ing)?\s+work\s+away)\b`)
 
 // quoted matches what a guide copies from the program, and where its links lead.
 var quoted = regexp.MustCompile("(?sm)^```.*?^```$|`[^`]*`|\\]\\([^)]*\\)")

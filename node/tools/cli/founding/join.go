@@ -38,7 +38,7 @@ func JoinCommand(base *cmdutil.App) *cobra.Command {
 		Short: "Join a service: check it, become active, and write your node's folder",
 		Long: "Shows what the invitation says, and asks you to confirm; a script needs --fingerprint or --yes.\n" +
 			"Then it verifies the evidence of the founder's node, and that\n" +
-			"the service's ledger has exactly these members, keys, membership slots and code, this threshold and this constitution. It pins the\n" +
+			"the service's ledger has exactly these members, keys, seats and code, this threshold and this constitution. It pins the\n" +
 			"service, makes your member active, and writes node/. It may be repeated. Exit code 4 means that the invitation or the\n" +
 			"service is refused, and 3 that the founder's node did not answer.\n\n" +
 			"Your `concordat follow` then votes for the opening that the invitation describes. If you run no follower, --wait does.\n\n" +

@@ -79,7 +79,7 @@ func (a app) admitCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "admit CARD",
 		Short: "Propose to admit an organisation, or to replace its keys",
-		Long: "CARD is the file that `concordat init member` made. One proposal gives its organisation a vote, a recovery share and a membership slot\n" +
+		Long: "CARD is the file that `concordat init member` made. One proposal gives its organisation a vote, a recovery share and a seat\n" +
 			"for one node. Compare the card's fingerprint with its owner first. The command prints the line with which the newcomer joins.\n" +
 			"With --replaces, the old keys and nodes end as with `concordat gov expel`. A card with a revoked key is refused.\n" +
 			"Exit code 4 means that nothing was proposed.",
@@ -137,7 +137,7 @@ func (a app) expelCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "expel NAME",
 		Short: "Propose to remove an organisation with its operator and nodes",
-		Long: "One proposal ends the organisation's vote, recovery share, operator, nodes and membership slots. The others get a new ledger secret and\n" +
+		Long: "One proposal ends the organisation's vote, recovery share, operator, nodes and seats. The others get a new ledger secret and\n" +
 			"new shares, and all other open proposals are dropped. Exit code 4 means that nothing was proposed, as when too few nodes\n" +
 			"would answer, or too few members hold a share.\n\n" +
 			"The command reads the ledger for the readers, grants, users and issuers that the organisation has proposed. Those with\n" +

@@ -79,7 +79,7 @@ func (a app) exportCmd() *cobra.Command {
 	flags.StringVar(&f.release.Name, "release", "", "name of the Helm release, and so of its Secret and Service (default: ledger)")
 	flags.StringVar(&f.release.Domain, "cluster-domain", "", "of the names of Services (default: cluster.local)")
 	flags.BoolVar(&f.addNames, "add-names", false,
-		"give the node's certificate the Service's names although the service is open; a node that has a membership slot then needs a vote")
+		"give the node's certificate the Service's names although the service is open; a node that has a seat then needs a vote")
 	flags.BoolVar(&f.recover, "recover", false,
 		"have the node's next pod recover the service from the scheduled backup, once")
 	flags.Var(&f.followerAddress, "follower-address",

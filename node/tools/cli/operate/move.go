@@ -37,7 +37,7 @@ func MoveCommand(base *cmdutil.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "move ADDRESS",
 		Short: "Propose that your node moves to another address",
-		Long: "Proposes, with your vote, that your organisation's node moves its membership slot to HOST:PORT. It keeps running where it is.\n" +
+		Long: "Proposes, with your vote, that your organisation's node moves its seat to HOST:PORT. It keeps running where it is.\n" +
 			"Once members have accepted, stop it, take your folder to that address, and run `concordat up` there, which changes\n" +
 			"the configuration. The service needs three nodes, and automatic node replacement.",
 		Example: "  concordat node move new.example.com:8000\n  concordat node move --cancel",

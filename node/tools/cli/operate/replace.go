@@ -67,7 +67,7 @@ func ReplaceCommand(base *cmdutil.App) *cobra.Command {
 	c.Flags().BoolVar(&r.vote, "vote", false, "propose it as a member, and vote for it")
 	r.signer.AddFlags(c)
 	r.note.AddFlags(c)
-	r.wait.AddFlags(c, "a node is dead and another one waits for its membership slot")
+	r.wait.AddFlags(c, "a node is dead and another one waits for its seat")
 	cmdutil.SignOnlyWith(c, "vote")
 	return cmdutil.AllowIDOutput(c)
 }

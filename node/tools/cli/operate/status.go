@@ -42,7 +42,7 @@ func StatusCommand(base *cmdutil.App) *cobra.Command {
 			"soon, and what waits for the member. What a node says without a trusted certificate is marked as unverified.\n\n" +
 			"With --probe, each node also writes to its disks, sends a large message to the others, and confirms a read with\n" +
 			"the quorum. That finds faults while the service is idle, needs no key, and adds nothing to the ledger.\n\n" +
-			"Exit code 3: the service is not open, writes commit late, a node is silent or stuck, a seat (membership slot) is vacant, a file is\n" +
+			"Exit code 3: the service is not open, writes commit late, a node is silent or stuck, a seat is vacant, a file is\n" +
 			"damaged, a certificate needs renewal, a clock strays, or a job fails or is late.\n" +
 			"Exit code 4: your follower found a fork or a loss. Exit code 5: your follower lags, or does not run.",
 		Example: "  concordat status\n  concordat status --wait --timeout 1m --output json\n" +
