@@ -41,7 +41,8 @@ func TestThePreviewWarnsOfAFeatureThatEndsTheTrial(t *testing.T) {
 	for _, oldCodeHas := range [][]string{nil, {features.CompactResponses}} {
 		w.put(func(tx *kv.Tx) {
 			since, _ := tx.Map(tables.CodeUpgradeTable).Version(tables.Z8)
-			fixture.Check(t, tables.Trial.Put(tx, tables.UpgradeTrial{Upgrade: since, Features: oldCodeHas}))
+			fixture.Check(t, tables.Trial.Put(tx,
+				tables.UpgradeTrial{Upgrade: since, Features: oldCodeHas}))
 		})
 		warnings := warningCodes(w.previewNow(setCompactApp))
 		fixture.Equal(t, slices.Contains(warnings, preview.EndsTrial), oldCodeHas == nil, warnings)

@@ -81,7 +81,8 @@ func TestAnEditedFileStaysAndItsFixesAreListed(t *testing.T) {
 	fixture.Equal(t, len(missing), 1)
 	fixture.Contains(t, missing[0].Text, "all founders count")
 	fixture.Equal(t, len(MissingFixes(Default())), 0)
-	fixture.Equal(t, len(MissingFixes(Join(filesAt(t, releases[0].Commit, Files()...)))), len(fixes))
+	fixture.Equal(t, len(MissingFixes(Join(filesAt(t, releases[0].Commit, Files()...)))),
+		len(fixes))
 }
 
 func TestOnlyTheFilesInTheirOrderAreADefault(t *testing.T) {
