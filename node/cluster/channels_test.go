@@ -22,7 +22,8 @@ func TestATrustedNodeThatIsTooOldGetsNoChannel(t *testing.T) {
 	key, provider := pki.Key(t), fixture.Must(virtual.New(strings.NewReader("program")))(t)
 	evidence := fixture.Must(provider.Attest(attest.BindKey(key.SPKI())))(t)
 	remote := &channel.Remote{
-		NodeID: key.ID(), SPKI: key.SPKI(), Evidence: fixture.Must(attest.MarshalExtension(evidence))(t),
+		NodeID: key.ID(), SPKI: key.SPKI(),
+		Evidence: fixture.Must(attest.MarshalExtension(evidence))(t),
 	}
 	cfg := &Config{
 		Ledger:    func() *consensus.Replica { return new(consensus.Replica) },
