@@ -19,6 +19,7 @@ const isRecovering = "the public ledger is read"
 func (r *recording) recoverFromTheDisk() {
 	fixture.Check(r.t, os.Remove(r.Path("member_enc_privk.pem")))
 	line := "concordat node --config node/config.json --set command.type=Recover" +
+		" --set command.service_certificate_file=node/service_cert.pem" +
 		" --set command.recover.previous_service_identity_file=follower/service_cert.pem" +
 		" --set command.recover.previous_sealed_ledger_secret_location=node/sealed"
 	for key, address := range map[string]string{
@@ -32,6 +33,7 @@ func (r *recording) recoverFromTheDisk() {
 	fixture.Contains(r.t, node.Output(), "starting from a snapshot")
 	r.run("gov new transition_service_to_open --vote", r.url(), "--service-cert node/service_cert.pem",
 		"--member-cert member_cert.pem --member-key member_privk.pem")
+	r.trustSuccessor()
 	r.checkRows()
 	r.run("follow https://"+r.Address, "--into follower --once --allow virtual", r.trust()).
 		PrintsStderr("the service was recovered")
@@ -52,6 +54,7 @@ func (r *recording) recoverFromTheBackup() {
 	})
 	up.WaitOutput(isRecovering)
 	r.run("recover approve", flags).PrintsAnywhere("your share is handed in", "the service is open")
+	r.trustSuccessor()
 	r.checkRows()
 	r.checkRepeats()
 	r.checkJobs()
@@ -68,6 +71,13 @@ func (r *recording) recoverFromTheBackup() {
 		r.checkBuiltins()
 	}
 	r.renewConstitution()
+}
+
+// trustSuccessor gives the new certificate to the clients of a service without an authority.
+func (r *recording) trustSuccessor() {
+	if !r.isFrom("0.3.0") {
+		fixture.Write(r.t, r.Path("service_cert.pem"), fixture.File(r.t, r.Path("node/service_cert.pem")))
+	}
 }
 
 // as returns the flags of a caller of the recovered service.

@@ -81,7 +81,11 @@ func (r *recording) isFrom(release string) bool {
 // run runs a command in the organisation's folder, which must succeed.
 func (r *recording) run(parts ...string) fixture.CommandResult {
 	r.t.Helper()
-	return r.try(parts...).Exits(0)
+	result := r.try(parts...).Exits(0)
+	if result.Code != 0 {
+		r.t.FailNow()
+	}
+	return result
 }
 
 func (r *recording) try(parts ...string) fixture.CommandResult {
