@@ -48,26 +48,6 @@ func RuleInForce(ctx context.Context, c *client.Client, name string) (map[string
 	return args, nil
 }
 
-// FetchFromOverview returns the one row of a table as earlier releases show it, nil for none.
-func FetchFromOverview(ctx context.Context, c *client.Client, table string) ([]byte, error) {
-	var overview struct {
-		Decided []struct {
-			Table string
-			Rows  []struct{ Value string }
-		}
-	}
-	err := c.GetJSON(ctx, "/gov/service/overview"+apiVersion, &overview)
-	if isNotFound(err) {
-		return nil, ErrRuleUnknown
-	}
-	for _, t := range overview.Decided {
-		if t.Table == table && len(t.Rows) == 1 {
-			return []byte(t.Rows[0].Value), err
-		}
-	}
-	return nil, err
-}
-
 func isNotFound(err error) bool {
 	var refusal *client.ServiceError
 	return errors.As(err, &refusal) && refusal.Status == http.StatusNotFound
