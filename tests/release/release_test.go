@@ -102,13 +102,15 @@ func (c clone) checkPrintedCommands(out, version, commit string) {
 }
 
 // checkNextVersion demands that only the second commit makes the release the oldest peer, and that
-// it recognises the release's constitution.
+// it has the release's constitution and a recording of its stored data.
 func (c clone) checkNextVersion(version string) {
 	const oldestPeer = "git grep -h '^const OldestPeer = ' %s -- governance/features"
 	peerAt := func(commit string) string { return c.run(fmt.Sprintf(oldestPeer, commit)) }
 	fixture.Equal(c, peerAt("HEAD"), `const OldestPeer = "`+version+`"`)
 	fixture.Equal(c, peerAt("HEAD^"), peerAt("HEAD^^"))
 	fixture.Contains(c, c.run("cat governance/constitution/releasedfiles.go"), `{"`+version+`", "readers.js"`)
+	fixture.Contains(c, c.run("git show HEAD:tests/vectors/stored/testdata/"+version+".tar.xz | tar -tJ"),
+		"alice/node/ledger/", "backup/")
 	c.run("tests/run/gotest -tags= ./tests/lint ./governance/constitution " +
 		"-run 'Release|OneVersion|AgreeWithTheTable'")
 }
