@@ -15,7 +15,7 @@ const last = "--receipt ../user/last.json"
 
 var fileChecks = []check{
 	{"0.2.0", "ledger show node/ledger --governance --replay", "discrepancies: 0"},
-	{"0.2.0", "ledger verify node/ledger --allow virtual --report report.html", "governance passed"},
+	{"0.2.0", "ledger verify node/ledger --allow virtual --report audit.html", "governance passed"},
 	{"0.6.0", "ledger verify node/ledger", "post-quantum from seqno 1 on"},
 
 	{"0.2.0", "backup verify ../backup", "  model "},
@@ -43,9 +43,11 @@ func (r *recording) auditFiles() {
 	for _, file := range snapshots {
 		audit += " --snapshot " + file
 	}
-	r.run(audit, r.trust()).Prints("the ledger is valid", "opened with the recovered ledger secrets")
+	r.run(audit, r.trust()).
+		Prints("the ledger is valid", "opened with the recovered ledger secrets")
 	r.expect(fileChecks, r.trust())
-	r.run("model replay ../user/risk.onnx ../user/request.json ../user/answer.json").Prints("is exact")
+	r.run("model replay ../user/risk.onnx ../user/request.json ../user/answer.json").
+		Prints("is exact")
 }
 
 var secretKey = regexp.MustCompile(`(?m)^  (\S+\.(?:zip|pem)): (\S+)$`)

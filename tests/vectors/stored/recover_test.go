@@ -23,20 +23,24 @@ func (r *recording) recoverFromTheDisk() {
 		" --set command.recover.previous_service_identity_file=follower/service_cert.pem" +
 		" --set command.recover.previous_sealed_ledger_secret_location=node/sealed"
 	for key, address := range map[string]string{
-		"rpc_interfaces.primary_rpc_interface": r.Address, "node_to_node_interface": r.PeerAddress(),
+		"rpc_interfaces.primary_rpc_interface": r.Address,
+		"node_to_node_interface":               r.PeerAddress(),
 	} {
-		line += fmt.Sprintf(" --set network.%s.bind_address=%s --set network.%[1]s.published_address=%[2]s",
-			key, address)
+		line += " --set network." + key + ".bind_address=" + address +
+			" --set network." + key + ".published_address=" + address
 	}
 	node := r.Start(line)
 	node.WaitOutput(isRecovering)
 	fixture.Contains(r.t, node.Output(), "starting from a snapshot")
-	r.run("gov new transition_service_to_open --vote", r.url(), "--service-cert node/service_cert.pem",
-		"--member-cert member_cert.pem --member-key member_privk.pem")
+	r.run("gov new transition_service_to_open --vote", r.url(),
+		"--service-cert node/service_cert.pem --member-cert member_cert.pem --member-key member_privk.pem")
 	r.trustSuccessor()
 	r.checkRows()
 	r.run("follow https://"+r.Address, "--into follower --once --allow virtual", r.trust()).
 		PrintsStderr("the service was recovered")
+	if r.isFrom("0.7.0") { // the exported follower has seen more than the backup has
+		r.useUnits()
+	}
 }
 
 // recoverFromTheBackup follows the manual for the loss of all disks, with a newer program.
@@ -64,7 +68,6 @@ func (r *recording) recoverFromTheBackup() {
 		r.useSecret()
 	}
 	if r.isFrom("0.7.0") {
-		r.useUnits()
 		r.checkLibraryRows()
 	}
 	if r.isFrom("0.3.0") {
@@ -76,7 +79,8 @@ func (r *recording) recoverFromTheBackup() {
 // trustSuccessor gives the new certificate to the clients of a service without an authority.
 func (r *recording) trustSuccessor() {
 	if !r.isFrom("0.3.0") {
-		fixture.Write(r.t, r.Path("service_cert.pem"), fixture.File(r.t, r.Path("node/service_cert.pem")))
+		fixture.Write(r.t, r.Path("service_cert.pem"),
+			fixture.File(r.t, r.Path("node/service_cert.pem")))
 	}
 }
 
@@ -181,7 +185,8 @@ func (r *recording) checkBuiltins() {
 	r.run("gov new remove_js_app --vote")
 	r.run("gov new set_builtin_app --name ledger --vote")
 	r.await("'/app/transactions?collectionId=rent&tag=paid'", "May: 900")
-	r.run(`call --include '/app/transactions?collectionId=rent&tags=paid' -d '{"contents": "May: 900"}'`,
+	r.run(`call --include '/app/transactions?collectionId=rent&tags=paid'`,
+		`-d '{"contents": "May: 900"}'`,
 		"-H 'x-ms-client-request-id: 3f2b8c1e-5a47-4d09-9b6e-7c1d2e3f4a5b'", r.as("dave")).
 		Prints(isReplayed)
 	r.run("gov new set_builtin_app --name transparency --vote")
