@@ -67,7 +67,7 @@ func (r *recording) useSecret() {
 		"client":   "backup run backup " + r.url(),
 	} {
 		pod := r.elsewhere()
-		pod.run("kubernetes prepare", role, "--from", secret)
+		pod.run("kubernetes prepare", role, "--secret-dir", secret)
 		pod.run(line)
 	}
 }
