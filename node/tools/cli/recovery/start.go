@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"concordat/governance/features"
 	"concordat/node/attest/platform"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/govern/founding"
@@ -207,7 +208,7 @@ func (s *start) checkProgram(unlisted string, wereTooOld bool) error {
 	runsThis := !s.hasNodeLine() && s.recovery.Folder.Code.Platform == platform.Virtual
 	switch {
 	case !runsThis && wereTooOld && len(s.flags.newCode) == 0:
-		return cmdutil.Refused(fmt.Errorf("the nodes of this backup ran a release before %s, which this command does not start: use a node of that release or a later one, and add --new-code with its digest, which each member must then approve", founding.OldestNode))
+		return cmdutil.Refused(fmt.Errorf("the nodes of this backup ran a release before %s, which this command does not start: use a node of that release or a later one, and add --new-code with its digest, which each member must then approve", features.OldestPeer))
 	case !runsThis || unlisted == "" || slices.Contains(s.flags.newCode, unlisted):
 		return nil
 	}

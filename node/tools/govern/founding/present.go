@@ -161,33 +161,14 @@ func (c *Code) setFrom(claims *attest.Claims) {
 // ListsProgram reports whether virtual nodes may run the program with a digest.
 func (p *Present) ListsProgram(digest string) bool { return slices.Contains(p.programs, digest) }
 
-// OldestNode is the oldest release whose node these tools start.
-const OldestNode = "0.7.0"
-
-// RanUnsupportedRelease reports whether a trusted node ran a release before OldestNode. Stored
-// data: the rows of the first releases declare no version.
+// RanUnsupportedRelease reports whether a trusted node ran a release before features.OldestPeer.
 func (p *Present) RanUnsupportedRelease() bool {
 	for _, seat := range p.seats {
-		s, declares := features.Declared(seat.Node)
-		if seat.Voting && (!declares || isBefore(s.Version, OldestNode)) {
+		if seat.Voting && features.RunsTooOld(seat.Node) {
 			return true
 		}
 	}
 	return false
-}
-
-// isBefore compares the first two numbers of versions. An app's build may name a version without
-// numbers, which is before none.
-func isBefore(version, release string) bool {
-	parse := func(text string) []int {
-		var major, minor int
-		if _, err := fmt.Sscanf(text, "%d.%d", &major, &minor); err != nil {
-			return nil
-		}
-		return []int{major, minor}
-	}
-	numbers := parse(version)
-	return numbers != nil && slices.Compare(numbers, parse(release)) < 0
 }
 
 // Trusted returns the certificate that clients trust.

@@ -11,7 +11,7 @@ import (
 func TestALedgerTellsWhetherItsNodesWereTooOld(t *testing.T) {
 	for version, want := range map[string]bool{
 		"": true, "0.5.0": true, "0.6.1": true,
-		OldestNode: false, "0.10.0-dev": false, "1.0.0": false, "unnamed": false,
+		features.OldestPeer: false, "0.10.0-dev": false, "1.0.0": false, "unnamed": false,
 	} {
 		node := new(tables.NodeInfo)
 		if version != "" {
