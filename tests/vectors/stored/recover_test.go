@@ -62,6 +62,7 @@ func (r *recording) recoverFromTheBackup() {
 	r.checkRows()
 	r.checkRepeats()
 	r.checkJobs()
+	up.WaitOutput("the service was recovered at") // the follower has stored the new certificate
 	r.run("backup run ../backup", r.url()).Prints("the backup reaches")
 	r.run("backup verify ../backup").Prints("the backup is valid")
 	if r.isFrom("0.6.0") {
