@@ -22,7 +22,7 @@ func TestMutationsOfTheOrder(t *testing.T) {
 	mutant.Gate(t, []mutant.Bug{
 		{"a node on standby waits for the last resort", giveWayFile, "if c.health.own.Stall.Disables() {\n\t\treturn waited", "if c.health.own.Stall.Disables() || c.health.own.Standby {\n\t\treturn waited"},
 		{"a leader on standby hands over to any node that is not", giveWayFile, "return r.ShouldReplace(h.own) && id != c.lead.received.other &&", "return h.own.Standby && !r.Standby && !r.Probation || r.ShouldReplace(h.own) &&"},
-		{"followers need a quorum against a leader that admits its stall", "consensus/core/objections.go", "p.report.Rank() == health.LastRank ||", "false ||"},
+		{"followers need a quorum against a leader that admits its stall", "consensus/core/objections.go", "p.report.Rank() == wellness.LastRank ||", "false ||"},
 	}, "-test.run", "TestLeadershipComesToRest")
 }
 

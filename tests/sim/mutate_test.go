@@ -130,7 +130,7 @@ var healthMutations = []mutant.Bug{
 	{"a disk is well while heartbeats pass", coreDir + "health.go", "h.appends.Observe(now, h.appendsRequested, h.appendsDone)", "h.appends.Observe(now, h.appendsDone, h.appendsDone)"},
 	{"a backup's word on itself is not heard", coreDir + "health.go", "p.report, p.work, p.objections = n.Own,", "p.report.Standby, p.work, p.objections = n.Own.Standby,"},
 	{"a sick primary waits for its transfer", coreDir + "giveway.go", "c.leadTerm != 0 && now >= l.stepDownAt", "c.leadTerm != 0 && now < 0"},
-	{"a signer is well once its segment is dropped", coreDir + "giveway.go", "c.lead = leadState{}", "c.lead, c.health.signsDone, c.health.probation = leadState{}, c.health.signsRequested, health.Probation{}"},
+	{"a signer is well once its segment is dropped", coreDir + "giveway.go", "c.lead = leadState{}", "c.lead, c.health.signsDone, c.health.probation = leadState{}, c.health.signsRequested, wellness.Probation{}"},
 }
 
 func TestMutationsOfHealth(t *testing.T) {
