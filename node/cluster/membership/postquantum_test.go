@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"testing"
 
+	"concordat/governance/features"
 	"concordat/governance/tables"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
@@ -16,6 +17,8 @@ func TestUnderThePostQuantumRuleOnlyANodeWithHybridKeysJoins(t *testing.T) {
 	} {
 		w, n := newTestEnv(t, tables.ServiceOpening), newNode(t, here)
 		w.put(func(tx *kv.Tx) { tx.Map(tables.PostQuantumTable).Put(tables.Z8, []byte("{}")) })
+		csr := &n.info.CertificateSigningRequest
+		*csr = features.Own(features.OldestPeer).Declare([]byte(*csr))
 		if c.isHybrid {
 			key := fixture.Must(keys.GenerateHybridKey())(t)
 			n.info.EncryptionPubKey += string(fixture.Must(key.PublicPEM())(t)) // after its RSA key
