@@ -53,10 +53,6 @@ var (
 	testScript = regexp.MustCompile(`(?m)^(until|sleep|wait) | &$`)
 )
 
-// waitsForKubernetes is the page whose readers must wait too, because the cluster would refuse
-// their next command.
-const waitsForKubernetes = "docs/upgrade/0.6.0.md"
-
 // A page with commands is read by a test, and shows none of that test's waiting.
 func TestCommandsOfTheManualAreRun(t *testing.T) {
 	sources := repositoryFiles(t, "tests/e2e/*.go", "tests/machine/*.go", "tests/systemd/*.go",
@@ -66,9 +62,6 @@ func TestCommandsOfTheManualAreRun(t *testing.T) {
 		blocks := shellBlock.FindAllString(text, -1)
 		if len(blocks) > 0 && !strings.Contains(tests, `"`+strings.TrimPrefix(name, "docs/")+`"`) {
 			t.Errorf("%s has commands, and no test reads it", name)
-		}
-		if name == waitsForKubernetes {
-			continue
 		}
 		if found := testScript.FindString(strings.Join(blocks, "\n")); found != "" {
 			t.Errorf("%s shows %q: move it into a hidden line, see tests/manual", name, found)
