@@ -352,9 +352,9 @@ func TestDiscrepanciesOfAnOlderVersionAreCountedAgain(t *testing.T) {
 	reopen := func(again history.Replayer, older bool) int {
 		if older {
 			var s resumeState
-			past := fixture.Must(f.macFiles.ReadFile(macstore.StateName, &s))(t)
+			past := fixture.Must(f.macFiles.Load(macstore.StateName, &s))(t)
 			s.Revision, s.LastDiscrepancy = 0, ledger.TxID{}
-			fixture.Check(t, f.macFiles.WriteFile(macstore.StateName, &s, past))
+			fixture.Check(t, f.macFiles.Save(macstore.StateName, &s, past))
 		}
 		o.Replay, o.Sources, o.ServiceCert = again, nil, r.file(t, "service_cert_0.pem")
 		f := openFollower(t, o)

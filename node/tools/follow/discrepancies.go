@@ -28,5 +28,5 @@ func (v *verifier) resetIfOtherRevision() (bool, error) {
 	v.resumeState = resumeState{
 		Epoch: rand.Text(), Revision: replayRevision, Services: v.Services, Losses: v.Losses,
 	}
-	return true, v.macFiles.WriteFile(macstore.StateName, &v.resumeState, nil)
+	return true, v.macFiles.Save(macstore.StateName, &v.resumeState, nil)
 }

@@ -73,11 +73,11 @@ func (f *Follower) applyLoss(ctx context.Context, from ledger.Seqno) error {
 	if err := f.verifier.awaitSave(); errors.Is(err, errUnsynced) {
 		return err
 	}
-	if err := f.macFiles.WriteFile(macstore.LossesName, s.Losses, nil); err != nil {
+	if err := f.macFiles.Save(macstore.LossesName, s.Losses, nil); err != nil {
 		return err
 	}
 	f.verifier.inconsistent = true // its state must not replace this one
-	if err := f.macFiles.WriteFile(macstore.StateName, &s, nil); err != nil {
+	if err := f.macFiles.Save(macstore.StateName, &s, nil); err != nil {
 		return err
 	}
 	f.publishView(&verifiedView{resumeState: s, history: history.New(nil), since: time.Now()})

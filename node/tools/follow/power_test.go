@@ -172,7 +172,7 @@ func TestAConsumerThatIsAheadOfARecoveryIsToldWhatToDo(t *testing.T) {
 
 	hook := h.hook("https://hook.example")
 	file := hook.StateFile(f.macFiles)
-	fixture.Check(t, f.macFiles.WriteFile(file, webhook.State{
+	fixture.Check(t, f.macFiles.Save(file, webhook.State{
 		Cursor: feed.Cursor{Read: gone.After, Sent: gone.After},
 	}, nil))
 	file = filepath.Join(f.opts.Dir, macstore.Folder, file)
@@ -228,7 +228,7 @@ func TestTheFollowerGoesOnWhileItSaves(t *testing.T) {
 			f := openFollower(t, o)
 			sealed := func() ledger.Seqno {
 				var s resumeState
-				fixture.Must(f.macFiles.ReadFile(macstore.StateName, &s))(t)
+				fixture.Must(f.macFiles.Load(macstore.StateName, &s))(t)
 				return s.headSeqno()
 			}
 			time.Sleep(saveInterval)

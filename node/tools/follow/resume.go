@@ -22,7 +22,7 @@ import (
 // resumeVerifier continues from the saved state, or from the beginning if there is none.
 func (f *Follower) resumeVerifier(ctx context.Context) (*verifier, error) {
 	v := &verifier{Follower: f, stopped: ctx.Done(), savedAt: time.Now()}
-	past, err := f.macFiles.ReadFile(macstore.StateName, &v.resumeState)
+	past, err := f.macFiles.Load(macstore.StateName, &v.resumeState)
 	hasState := err == nil
 	if errors.Is(err, macstore.ErrBadMAC) {
 		f.opts.Log.Warn("auditing the copy from its first entry on", "reason", err.Error())
@@ -31,7 +31,7 @@ func (f *Follower) resumeVerifier(ctx context.Context) (*verifier, error) {
 	}
 	if !hasState {
 		v.resumeState = resumeState{Epoch: rand.Text()}
-		if _, err := f.macFiles.ReadFile(macstore.LossesName, &v.Losses); errors.Is(err,
+		if _, err := f.macFiles.Load(macstore.LossesName, &v.Losses); errors.Is(err,
 			macstore.ErrBadMAC) {
 			f.opts.Log.Warn("accepted losses are forgotten: name no source that has the lost transactions",
 				"reason", err.Error())
@@ -99,7 +99,7 @@ func (v *verifier) openCopy(ctx context.Context, hasState bool) error {
 		return err
 	}
 	if v.Signed == nil {
-		return v.macFiles.WriteFile(macstore.StateName, &v.resumeState, nil)
+		return v.macFiles.Save(macstore.StateName, &v.resumeState, nil)
 	}
 	if v.trustedCert() != nil && v.namesNewService() {
 		v.opts.Log.Warn("the given certificate is not of the service that this folder follows: it counts only if that service is recovered as this one")

@@ -71,7 +71,7 @@ func (v *verifier) beginSave() {
 			done <- fmt.Errorf("%w: %w", errUnsynced, err)
 			return
 		}
-		err := v.macFiles.WriteFile(macstore.StateName, &s, past)
+		err := v.macFiles.Save(macstore.StateName, &s, past)
 		if err == nil {
 			v.savedHead.Store(s.Signed)
 		}

@@ -88,7 +88,7 @@ func (w *feedFile) openAndResume() error {
 		return err
 	}
 	w.cursorName = fmt.Sprintf("feed-%.16s", w.Cursors.HexMAC("feed", []byte(path)))
-	_, err = w.Cursors.ReadFile(w.cursorName, &w.saved)
+	_, err = w.Cursors.Load(w.cursorName, &w.saved)
 	if errors.Is(err, macstore.ErrBadMAC) {
 		w.Log.Warn("a file may get its feed again", "reason", err.Error())
 	} else if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -96,7 +96,7 @@ func (w *feedFile) openAndResume() error {
 	}
 	if _, err := os.Stat(w.name); errors.Is(err, os.ErrNotExist) && !w.saved.IsZero() {
 		w.saved = ledger.TxID{}
-		if err := w.Cursors.WriteFile(w.cursorName, w.saved, nil); err != nil {
+		if err := w.Cursors.Save(w.cursorName, w.saved, nil); err != nil {
 			return err
 		}
 	}
@@ -211,7 +211,7 @@ func (w *feedFile) saveCursor() {
 		return
 	}
 	w.savedAt = time.Now()
-	if err := w.Cursors.WriteFile(w.cursorName, w.last, nil); err == nil {
+	if err := w.Cursors.Save(w.cursorName, w.last, nil); err == nil {
 		w.saved = w.last
 	}
 }

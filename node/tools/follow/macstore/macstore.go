@@ -94,8 +94,8 @@ func (s Store) HexMAC(name string, content []byte) []byte {
 	return hex.AppendEncode(nil, h.Sum(nil))
 }
 
-// WriteFile replaces a file, durably. It has v as a line of JSON, and then more.
-func (s Store) WriteFile(name string, v any, more []byte) error {
+// Save replaces a file, durably. It has v as a line of JSON, and then more.
+func (s Store) Save(name string, v any, more []byte) error {
 	content, err := json.Marshal(v)
 	if err != nil {
 		return err
@@ -106,8 +106,8 @@ func (s Store) WriteFile(name string, v any, more []byte) error {
 	return backup.Dir(s.dir).Replace(context.Background(), path.Join(Folder, name), content)
 }
 
-// ReadFile is the reverse of WriteFile. It parses nothing before it has verified the MAC.
-func (s Store) ReadFile(name string, v any) (more []byte, err error) {
+// Load is the reverse of Save. It parses nothing before it has verified the MAC.
+func (s Store) Load(name string, v any) (more []byte, err error) {
 	file := s.Path(name)
 	b, err := textfile.ReadBounded(file, maxMACFileBytes)
 	if err != nil {

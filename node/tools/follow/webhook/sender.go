@@ -30,7 +30,7 @@ func (h *Hook) Post(ctx context.Context, f *feed.Outlet, request feed.Request) e
 	if h.rawSecret {
 		f.Log.Warn("the secret of webhooks does not begin with whsec_, so its text is the key, while libraries for Standard Webhooks decode theirs: give them whsec_ and the base64 of that text")
 	}
-	if _, err := f.Cursors.ReadFile(p.file, &p.at); errors.Is(err, macstore.ErrBadMAC) {
+	if _, err := f.Cursors.Load(p.file, &p.at); errors.Is(err, macstore.ErrBadMAC) {
 		f.Log.Warn("a webhook gets its feed again", "reason", err.Error())
 	} else if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -167,7 +167,7 @@ func (p *hookSender) saveState() error {
 		return nil
 	}
 	p.savedAt = time.Now()
-	err := p.Cursors.WriteFile(p.file, p.at, nil)
+	err := p.Cursors.Save(p.file, p.at, nil)
 	if err == nil {
 		p.saved = p.at
 	}
