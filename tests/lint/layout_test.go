@@ -23,7 +23,7 @@ func TestNoFolderOfTheNodeIsCrowded(t *testing.T) {
 
 	var many []string
 	for i := range maxFolders + 1 {
-		many = append(many, fmt.Sprintf("node/tools/group%d/package", i))
+		many = append(many, path.Join("node/tools", fmt.Sprint("group", i), "package"))
 	}
 	fixture.SlicesEqual(t, crowdedFolders(many), []string{"node/tools"})
 	fixture.SlicesEqual(t, crowdedFolders(many[1:]), nil)
@@ -68,8 +68,8 @@ func TestPackagesHaveNamesOfTheirOwn(t *testing.T) {
 	fixture.SlicesEqual(t, namesakes(folders), nil, "rename one of each pair")
 
 	fixture.SlicesEqual(t, namesakes([]string{
-		"ledger/kv", "ledger/kv", "node/kv", "node/tools/follow", commandsFolder + "/follow",
-	}), []string{"ledger/kv and node/kv"})
+		"ledger/kv", "ledger/kv", path.Join("node", "kv"), "node/tools/follow", commandsFolder + "/follow",
+	}), []string{"ledger/kv and " + path.Join("node", "kv")})
 }
 
 // namesakes returns the pairs of packages that share a name. A command may have the name of the

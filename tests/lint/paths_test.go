@@ -24,14 +24,14 @@ var (
 	// placeholder is the end of a path such as tests/e2e/FOLDER.
 	placeholder = regexp.MustCompile(`/[A-Z]+$`)
 	// nodeFile matches the files in a node's folder whose paths look like the repository's.
-	nodeFile = regexp.MustCompile(`^ledger/ledger_|^node/(config\.json|join_proposal\.json|service_cert\.pem|operator_privk\.pem|ledger|snapshots|keyring|instruction)$|\.pid$`)
+	nodeFile = regexp.MustCompile(`^ledger/ledger_|^node/(config\.json|join_proposal\.json|service_cert\.pem|operator_privk\.pem|ledger|snapshots(/.*)?|keyring|instruction)$|\.pid$`)
 )
 
 // Every path that a script, the Makefile, a lint rule or a manual names exists, and so does every
-// make target. The changelog also tells of what is gone.
+// make target. The changelog and the upgrade pages also tell of what is gone.
 func TestNamedPathsExist(t *testing.T) {
 	files := repositoryFiles(t, "Makefile", "*.md", "tests/lint/*_test.go", "tests/lint/*.txt",
-		":!CHANGELOG.md", ":!tests/lint/paths_test.go")
+		":!CHANGELOG.md", ":!docs/upgrade", ":!tests/lint/paths_test.go")
 	maps.Copy(files, scripts(t))
 	for name, text := range files {
 		for _, missing := range missingPaths(t, name, text) {

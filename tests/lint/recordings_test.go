@@ -109,7 +109,7 @@ func TestCIRunsMakeTestWithoutRecordings(t *testing.T) {
 
 func TestSkippedTestsRunWithRecordings(t *testing.T) {
 	dir := sampleRepository(t, true, "ledger:audit.TestA:one.json", "ledger:audit.TestA:b:c_'d",
-		"ledger:audit.FuzzB", "node:transfer.TestC")
+		"ledger:audit.FuzzB", "node:cluster:transfer.TestC")
 	want := []string{
 		"ran go ^(FuzzB|TestA)$ ./ledger/audit", "ran go ^(TestC)$ ./node/cluster/transfer",
 	}

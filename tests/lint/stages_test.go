@@ -181,6 +181,7 @@ var outsideTheStages = map[string][]string{
 	"tests/run/browser runs its script": {"site"},
 	"tests/release runs them":           {"release", "node/deploy/release"},
 	"tests/kubernetes runs it":          {"tests/kubernetes/cluster"},
+	"tests/vectors/stored runs it":      {"tests/vectors/stored/record"},
 	"tests/systemd runs them": {
 		"tests/systemd/boot", "node/deploy/package/installed", "node/deploy/package/removing",
 		"node/deploy/package/removed",
