@@ -115,7 +115,7 @@ func tsc(t *testing.T, root string, files []string) string {
 				"concordat/*":       []string{modules + "/concordat/dist/src/*"},
 				"typescript/ast":    []string{modules + "/typescript/dist/ast/index.d.ts"},
 				"typescript/sync":   []string{modules + "/typescript/dist/api/sync/api.d.ts"},
-				"concordat:harness": []string{own + "/node/tools/testrun/js/harness.js"},
+				"concordat:harness": []string{own + "/node/tools/develop/testrun/js/harness.js"},
 			},
 		},
 	}))

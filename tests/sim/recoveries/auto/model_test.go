@@ -59,7 +59,7 @@ func TestASeedHasOneOutcome(t *testing.T) {
 }
 
 func TestTheDesignNamesEachRisk(t *testing.T) {
-	text := string(fixture.File(t, fixture.Root(t), "node", "recovery", "DESIGN.md"))
+	text := string(fixture.File(t, fixture.Root(t), "node/cluster/recovery/DESIGN.md"))
 	for _, r := range risks {
 		fixture.Contains(t, strings.Join(strings.Fields(text), " "), string(r))
 	}
