@@ -160,7 +160,7 @@ func TestExploreTakesNoKeys(t *testing.T) {
 func TestDownloadSizes(t *testing.T) {
 	size := func(patterns ...string) (n int) {
 		for _, pattern := range patterns {
-			for _, name := range fixture.Must(filepath.Glob(root + "/node/tools/" + pattern))(t) {
+			for _, name := range fixture.Must(filepath.Glob(root + "/node/tools/*/" + pattern))(t) {
 				n += len(fixture.File(t, name))
 			}
 		}
