@@ -110,6 +110,7 @@ func tsc(t *testing.T, root string, files []string) string {
 		"extends": own + "/tests/browser/tsconfig.json", "files": paths, "include": []string{},
 		"compilerOptions": map[string]any{
 			"checkJs": true, "types": []string{"node"}, "typeRoots": []string{modules + "/@types"},
+			"rootDirs": mergedFolders(t),
 			"paths": map[string]any{
 				"*":                 []string{modules + "/*"},
 				"concordat/*":       []string{modules + "/concordat/dist/src/*"},
@@ -121,6 +122,21 @@ func tsc(t *testing.T, root string, files []string) string {
 	}))
 	output := command("node_modules/.bin/tsc", "--pretty", "false", "-p", config)(t, root, nil)
 	return withoutExemptFiles(t, output)
+}
+
+// mergedFolders returns the folders whose files import each other as if they were in one: those of
+// the pages, and the library with the samples that have no copy of it.
+func mergedFolders(t *testing.T) []string {
+	own := fixture.Root(t)
+	var pages struct{ CompilerOptions struct{ RootDirs []string } }
+	fixture.Decode(t, fixture.File(t, own, "tests/browser/tsconfig.json"), &pages)
+	folders := []string{
+		own + "/js-apps/library", own + "/js-apps/invoices/src", own + "/js-apps/clean-room/src",
+	}
+	for _, dir := range pages.CompilerOptions.RootDirs {
+		folders = append(folders, filepath.Join(own, "tests/browser", dir))
+	}
+	return folders
 }
 
 var tscError = regexp.MustCompile(`(?m)^(?:(.+)\(\d+,\d+\): )?error TS.*\n(?: .*\n)*`)
