@@ -82,7 +82,7 @@ func probeNetwork(ctx context.Context, address string) (*response, error) {
 }
 
 // ProbeUnattended asks a node for a recovery without members. Of a node without a ballot, only the
-// services in its files count.
+// services in its files and its veto count.
 func ProbeUnattended(ctx context.Context, address string) (Answer, error) {
 	if got, err := probe.Get(ctx, address, Path); err == nil {
 		if a, err := ParseAnswer(got.Body); err == nil && a.hasBallot() {
@@ -104,6 +104,7 @@ func parseLineage(body []byte) (Answer, error) {
 	var r struct {
 		nodeapi.Network
 		Known *lineage.Known `json:"lineage"`
+		Shown ShownVeto      `json:"self_healing"`
 	}
 	if err := json.Unmarshal(body, &r); err != nil {
 		return Answer{}, err
@@ -125,7 +126,11 @@ func parseLineage(body []byte) (Answer, error) {
 		(len(services) == 0 || services.Newest().Generation < r.Recoveries-1) {
 		services = services.With(lineage.Service{Generation: r.Recoveries - 1})
 	}
-	return Answer{Phase: phase, Service: key, Known: lineage.Known{Services: services}}, nil
+	a := Answer{Phase: phase, Service: key, Known: lineage.Known{Services: services}}
+	if isAddress(r.Shown.Veto.Address) {
+		a.Position.Service, a.Ballot.Veto = r.Shown.Service, r.Shown.Veto
+	}
+	return a, nil
 }
 
 // findUnresolved says why the first address whose name has no answer cannot be polled.

@@ -21,6 +21,22 @@ type Veto struct {
 	Opened bool `json:"opened"`
 }
 
+// ShownVeto is a node's veto as GET /node/network shows it. So a veto also passes between nodes
+// that cannot read each other's ballots: one may not serve Path, or run the previous release.
+type ShownVeto struct {
+	// Service is the id of the key of the service that the node recovers.
+	Service string `json:"service"`
+	Veto    Veto   `json:"veto"`
+}
+
+// ShowVeto returns the veto in an answer, nil if it has none.
+func (a *Answer) ShowVeto() *ShownVeto {
+	if a.Ballot.Veto == (Veto{}) {
+		return nil
+	}
+	return &ShownVeto{Service: a.Position.Service, Veto: a.Ballot.Veto}
+}
+
 func (v Veto) advice() string {
 	if v.Opened {
 		return fmt.Sprintf("%s showed a service that was opened, and the ledger here lacks it: recover from the ledger of that service, and then start this node with command Join", v.Address)

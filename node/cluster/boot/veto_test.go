@@ -212,3 +212,18 @@ func TestVetoOfVotesForALongerLedger(t *testing.T) {
 		fixture.Equal(t, s.restart(s.hosts...), "")
 	})
 }
+
+// a:1 runs the previous release, or its interface does not serve Path. The machine that showed it
+// a later service is off.
+func TestAVetoPassesWithoutABallot(t *testing.T) {
+	veto := Veto{Address: "d:1", Opened: true}
+	for service, want := range map[string]Veto{"first": veto, "other": {}} {
+		shown := fixture.Must(parseLineage([]byte(`{"service_status":"Recovering","recovery_count":1,
+			"self_healing":{"service":"` + service + `","address":"a:1","nodes":3,
+			"veto":{"address":"d:1","opened":true}}}`)))(t)
+		fixture.Equal(t, shown.hasBallot(), false)
+		u := &Unattended{Address: "b:1", Addresses: []string{"a:1", "b:1", "c:1"}}
+		v := &View{Self: u.NewVoter(Candidacy{Services: first}).self, Unattended: u}
+		fixture.Equal(t, v.mergeVetoes([]Seen{{Address: "a:1", Answer: shown}}), want, service)
+	}
+}

@@ -79,6 +79,12 @@ func (r *Recovery) BootAnswer() (a boot.Answer, ok bool) {
 	return a, true
 }
 
+// ShownVeto returns this node's veto in that election, nil if it has none.
+func (r *Recovery) ShownVeto() *boot.ShownVeto {
+	a, _ := r.BootAnswer()
+	return a.ShowVeto()
+}
+
 // checkSoleOpener returns an error if another node also reopened the service alone at the same
 // moment, and continues it.
 func (r *Recovery) checkSoleOpener(ctx context.Context) error {

@@ -9,6 +9,7 @@ import (
 
 	"concordat/ledger/chunk"
 	"concordat/node/cluster/boot"
+	"concordat/node/cluster/recovery/probe"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/ports"
@@ -61,6 +62,9 @@ func TestAnOlderServiceDoesNotOutvoteANewerOne(t *testing.T) {
 		if shown.Phase != boot.Waiting || shown.Ballot.Vote != "" || shown.Ballot.Veto.Address == "" {
 			t.Errorf("it shows %+v:\n%s", shown, n.Log())
 		}
+		network := fixture.Must(probe.Get(t.Context(), address, "/node/network"))(t)
+		fixture.Contains(t, string(network.Body), `"self_healing":{"service":"`+shown.Position.Service,
+			`"veto":{"address":"`+shown.Ballot.Veto.Address)
 	}
 	const opened = " showed a service that was opened"
 

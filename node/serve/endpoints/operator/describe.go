@@ -61,7 +61,10 @@ var (
 		"announced_authority?": object(schemaMembers{
 			"ca_certificate": text, "ca_endorsement?": text, "until": text,
 		}),
-		"lineage?":           lineageSchema,
+		"lineage?": lineageSchema,
+		"self_healing?": object(schemaMembers{
+			"service": hash, "veto": object(schemaMembers{"address": text, "opened": flag}),
+		}),
 		"recovery_approval?": object(schemaMembers{"nodes_without_sealing": count}),
 		"replacements?": object(schemaMembers{
 			"used": count, "left": count, "newest?": object(schemaMembers{

@@ -13,6 +13,7 @@ import (
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
+	"concordat/node/cluster/boot"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/nodeapi"
@@ -60,6 +61,8 @@ type networkInfo struct {
 	nodeapi.Network
 	// Lineage is beyond CCF. It is present until a node that joins or recovers is open.
 	Lineage *lineage.Known `json:"lineage,omitempty"`
+	// Veto is beyond CCF. It is present while this node stops a recovery without members.
+	Veto *boot.ShownVeto `json:"self_healing,omitempty"`
 }
 
 // readRenewalStatus returns nil if members allow none.
@@ -104,7 +107,7 @@ func (h *handlers) getNetwork(c *frontend.Context) error {
 	}
 	info := networkInfo{
 		Network: nodeapi.Network{Cert: row.Cert, Data: row.ServiceData, Status: row.Status},
-		Lineage: h.Node.Lineage(),
+		Lineage: h.Node.Lineage(), Veto: h.Node.ShownVeto(),
 	}
 	if info.Approval, err = readApprovalStatus(c); err != nil {
 		return err

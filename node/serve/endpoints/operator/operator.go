@@ -15,6 +15,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/node/attest"
+	"concordat/node/cluster/boot"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/host/conditions"
@@ -59,6 +60,8 @@ type Node interface {
 	StartupSeqno() ledger.Seqno
 	// Lineage tells which services this node's files have; nil once it is open.
 	Lineage() *lineage.Known
+	// ShownVeto is this node's veto against a recovery without members; nil if it has none.
+	ShownVeto() *boot.ShownVeto
 	SelfSignedCertPEM() string
 	Evidence() *attest.Evidence
 	// Ready reports whether the gov and app frontends are open.

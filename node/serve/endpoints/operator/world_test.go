@@ -20,6 +20,7 @@ import (
 	"concordat/ledger/secret"
 	"concordat/node/attest"
 	"concordat/node/attest/virtual"
+	"concordat/node/cluster/boot"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/recovery/lineage"
 	"concordat/node/serve/auth/policy"
@@ -307,4 +308,5 @@ func (p *fakeNode) PollStorage(context.Context) []scrub.Report { return []scrub.
 func (p *fakeNode) ObserveBackup(_ context.Context, _, _ ledger.Seqno) error { return nil }
 
 func (p *fakeNode) ObserveBackupJob(scrub.BackupJob) bool { return false }
+func (p *fakeNode) ShownVeto() *boot.ShownVeto            { return nil }
 func (p *fakeNode) Lineage() *lineage.Known               { return nil }
