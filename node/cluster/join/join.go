@@ -160,10 +160,14 @@ func (c *joinClient) sendRequest(ctx context.Context) (*Response, error) {
 	}
 	if !c.isKnown { // an older primary would let this node in
 		err := CheckReleases(ctx, c.getIfServed)
-		if _, isTooOld := errors.AsType[features.TooOldError](err); isTooOld {
+		switch _, isTooOld := errors.AsType[features.TooOldError](err); {
+		case errors.Is(err, errOldTarget):
 			return nil, fmt.Errorf("joining at %s: %w", c.target, err)
-		}
-		if err != nil {
+		case isTooOld: // just after an election, a primary also takes a dead node for alive
+			c.logOnce("this node does not join yet", "because", err.Error())
+			c.failures = 0 // the service is alive
+			return nil, nil
+		case err != nil:
 			return nil, c.handleTransportError(ctx, err)
 		}
 	}

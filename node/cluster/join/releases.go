@@ -13,6 +13,9 @@ import (
 	"concordat/node/nodeapi"
 )
 
+// errOldTarget is about the node that answered.
+var errOldTarget = features.TooOldError{Subject: "a node of the service"}
+
 // CheckReleases returns a features.TooOldError if a running node of a service is too old for this
 // program. get decodes the response of one of its nodes. A node that is down never comes back, so
 // its release does not count.
@@ -25,7 +28,7 @@ func CheckReleases(ctx context.Context,
 		return err
 	}
 	if _, version, _ := strings.Cut(told.Version, "-concordat-"); features.IsTooOld(version) {
-		return features.TooOldError{Subject: "a node of the service"}
+		return errOldTarget
 	}
 	var upgrade nodeapi.Upgrade
 	err := get(ctx, nodeapi.UpgradePath, &upgrade)
