@@ -3,6 +3,7 @@ package review
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"concordat/js-apps/bundle"
 	"concordat/ledger/kv"
 	"concordat/node/client"
+	"concordat/node/cluster/join"
 	"concordat/node/nodeapi"
 	"concordat/node/tools/develop/appcheck"
 	"concordat/node/tools/develop/appmanifest"
@@ -26,8 +28,8 @@ const loadTimeout = time.Minute
 
 // CheckProposal returns an error if a proposal has a constitution or an app that cannot load, or an
 // app that has a private key. With a service it also refuses an app that would misread stored rows,
-// or needs what a node lacks. It leaves to the service a text that is no proposal in the form of
-// the default constitution.
+// or needs what a node lacks, and an app or a rule of access while a node is too old. It leaves to
+// the service a text that is no proposal in the form of the default constitution.
 func CheckProposal(ctx context.Context, service *client.Client, text []byte) (warnings []string,
 	err error) {
 	if err := checkConstitution(text); err != nil {
@@ -37,6 +39,13 @@ func CheckProposal(ctx context.Context, service *client.Client, text []byte) (wa
 		return warnings, err
 	}
 	app := ParseCode(text).App
+	if app != nil || restrictsAccess(text) {
+		// An older node would accept the proposal, and ignore what it does not know.
+		err := join.CheckReleases(ctx, service.GetJSON) // CCF's nodes do not tell
+		if tooOld, ok := errors.AsType[features.TooOldError](err); ok {
+			return warnings, tooOld
+		}
+	}
 	if app == nil {
 		return warnings, nil
 	}
@@ -47,6 +56,18 @@ func CheckProposal(ctx context.Context, service *client.Client, text []byte) (wa
 		return warnings, fmt.Errorf("the application: %w", err)
 	}
 	return warnings, checkFeatures(ctx, service, listFeatures(app))
+}
+
+// restrictsAccess reports whether a proposal has a rule about who may read or call.
+func restrictsAccess(text []byte) bool {
+	p, _ := action.ParseProposal(text) // a text that is not JSON has no actions
+	for _, proposed := range p.Actions {
+		switch name, _ := proposed.Name(); name {
+		case "set_organisation_authority", "set_closed_service", "set_post_quantum":
+			return true
+		}
+	}
+	return false
 }
 
 func loadApps(ctx context.Context, text []byte) (warnings []string, err error) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"concordat/governance/features"
 	"concordat/node/client"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
@@ -31,6 +32,25 @@ func TestAProposalMayNeedOnlyWhatAllNodesHave(t *testing.T) {
 			client.Options{URL: flags[1], ServiceCert: fixture.File(t, flags[3])}))(t)
 		_, err := CheckProposal(t.Context(), service, []byte(`{"actions":[`+c.action+`]}`))
 		fixture.Contains(t, fmt.Sprint(err), cmp.Or(c.lacks, "<nil>"))
+		service.Close()
+	}
+}
+
+func TestNoRuleOfAccessIsSignedForNodesThatAreTooOld(t *testing.T) {
+	for _, c := range []struct{ action, version, want string }{
+		{"set_closed_service", "0.5.0", "upgrade to " + features.OldestPeer + " first"},
+		{"set_post_quantum", "0.5.0", "upgrade to " + features.OldestPeer + " first"},
+		{"set_closed_service", features.OldestPeer, "<nil>"},
+		{"trigger_snapshot", "0.5.0", "<nil>"},
+	} {
+		flags := pki.Flags(t, func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, `{"ccf_version":"ccf-7.0.0-concordat-%s"}`, c.version)
+		})
+		service := fixture.Must(client.New(
+			client.Options{URL: flags[1], ServiceCert: fixture.File(t, flags[3])}))(t)
+		proposal := fmt.Appendf(nil, `{"actions":[{"name":%q}]}`, c.action)
+		_, err := CheckProposal(t.Context(), service, proposal)
+		fixture.Contains(t, fmt.Sprint(err), c.want)
 		service.Close()
 	}
 }
