@@ -14,6 +14,12 @@ import (
 // IgnoredKey is a key that is present but has no effect.
 type IgnoredKey struct{ Key, Why string }
 
+const whyOtherCommand = "only a node with command.type "
+
+// IsForOtherCommand reports whether the key only waits for another command.type. That is usual,
+// since one file serves to found a service, to join it and to recover it.
+func (k IgnoredKey) IsForOtherCommand() bool { return strings.HasPrefix(k.Why, whyOtherCommand) }
+
 // givenKey is a key that the file or an override has. It comes before the keys inside it.
 type givenKey struct {
 	path string
@@ -33,7 +39,7 @@ func (n *Node) listIgnored() (list []IgnoredKey) {
 		case k.isEmpty && why != whyNoRedirections:
 			continue
 		case len(k.commands) > 0 && !slices.Contains(k.commands, n.Command.Type):
-			why = "only a node with command.type " + strings.Join(k.commands, " or ") + " reads it"
+			why = whyOtherCommand + strings.Join(k.commands, " or ") + " reads it"
 		case why == "" && n.Attestation.Platform != "":
 			why = k.whyNotOn(n.Attestation.Platform)
 		}

@@ -57,7 +57,11 @@ func (p *Process) Serve(ctx context.Context, s *Settings) error {
 	defer out.Flush()
 	log := newLogger(out, s.Config.Logging.Format, s.level)
 	for _, i := range s.IgnoredKeys {
-		log.Warn("configuration key has no effect", "key", i.Key, "because", i.Why)
+		level := slog.LevelWarn
+		if i.IsForOtherCommand() {
+			level = slog.LevelInfo
+		}
+		log.Log(ctx, level, "configuration key has no effect", "key", i.Key, "because", i.Why)
 	}
 	for _, warning := range s.Config.Warnings() {
 		log.Warn(warning)
