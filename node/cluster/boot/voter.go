@@ -155,7 +155,7 @@ func (e *Voter) run(ctx context.Context) error {
 func (e *Voter) poll(ctx context.Context) (seen []Seen) {
 	ask := func(ctx context.Context, address string) (*response, error) {
 		a, err := e.Probe(ctx, address)
-		return &response{Seen: Seen{Address: address, Answer: a}}, err
+		return &response{Address: address, Answer: a}, err
 	}
 	for _, r := range pollNodes(ctx, e.others, ask) {
 		seen = append(seen, r.Seen)
