@@ -91,13 +91,17 @@ func decodeBase64(text string) ([]byte, error) {
 	return base64.RawURLEncoding.DecodeString(text)
 }
 
+// coseLabel is a name in the header of each COSE receipt. A shell that saves such a receipt as
+// UTF-16 replaces some of its bytes by U+FFFD, so that the file cannot be decoded.
+const coseLabel, coseLabelInUTF16 = "ccf.v1", "c\x00c\x00f\x00.\x00v\x001"
+
 func explainUnknownForm(b []byte) error {
 	text, err := textfile.Decode(b)
 	text = bytes.TrimSpace(text)
 	switch {
 	case len(b) > 0 && b[0]>>5 == cose.MajorMap:
 		return malformedf("it is a CBOR map, as an error or a running operation is: fetch the receipt from /entries/ID")
-	case bytes.Contains(text, []byte("ccf.v1")): // a name in the header of each COSE receipt
+	case bytes.Contains(text, []byte(coseLabel)), bytes.Contains(b, []byte(coseLabelInUTF16)):
 		return malformedf("it is COSE that was saved as text, which changes its bytes: save it again with `curl -o`")
 	case err != nil:
 		return malformedf("it is neither COSE nor a text: %v", err)
