@@ -39,7 +39,10 @@ func TestAClosedServiceAdmitsOnlyItsOwnKeys(t *testing.T) {
 		for _, route := range closedRoutes {
 			method, path, _ := strings.Cut(route, " ")
 			r := service.Send(t, c, method, "https://"+bob.Address+"/node"+path, nil, "")
-			fixture.Equal(t, r.Status != 401, isAdmitted, name, route, r.Status)
+			// A keyring report also gets 401 from its handler, unless it has a reporter's key.
+			isShutOut := r.Status == 401 &&
+				(path != "/keyring_files:report" || strings.Contains(string(r.Body), "closed"))
+			fixture.Equal(t, !isShutOut, isAdmitted, name, route, r.Status)
 		}
 	}
 	alice.Run("concordat keygen --name dave").Exits(0)
