@@ -31,7 +31,7 @@ func TestFailuresLoseNoMeasuredSection(t *testing.T) {
 	list := fixture.Must(selectSections("apps,lists,floods"))(t)
 	err := pageRun{file, measure, sectionRun{}.checkLimits}.run(list)
 	fixture.Fails(t, err, "hot key: 99 is above the limit")
-	fixture.Fails(t, err, "history, ratio: there is no such figure")
+	fixture.Fails(t, err, "org_cert, ratio: there is no such figure")
 	fixture.Fails(t, err, "lists was not measured: the disk is full")
 	fixture.Equal(t, string(fixture.File(t, file)), render(slow, "old\n", slow))
 }
