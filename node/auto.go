@@ -54,6 +54,11 @@ func (a *autoStarter) prepareBoot() error {
 		return err
 	}
 	c := a.opts.Config
+	if len(c.Command.Start.Members) > 0 && !a.hasFoundersConfig() {
+		// Only a node that listens knows all its own addresses.
+		a.opts.Log.Info("configuration key has no effect", "key", "command.start",
+			"because", "command.join.target_rpc_address names another node, which this one joins")
+	}
 	folders := boot.Folders{
 		Ledger: a.opts.resolvePath(c.Ledger.Directory), Archives: a.opts.archiveDirs(),
 		Snapshots: a.opts.snapshotDirs(), Own: a.instructionDir(),

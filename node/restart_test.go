@@ -3,6 +3,7 @@ package node
 import (
 	"crypto/rand"
 	"fmt"
+	"log/slog"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -31,20 +32,40 @@ func countOwnGoroutines() (n int) {
 	return n
 }
 
-func TestARestartKeepsThePIDFileAndLeavesNothingBehind(t *testing.T) {
-	addresses := []any{ports.Address(t), ports.Address(t)}
-	dir := fixture.Tree(t, t.TempDir(), map[string]string{
+// startAutoNode starts a node with founding members. It has the join target that target makes of
+// its own address.
+func startAutoNode(t *testing.T, dir string, log *slog.Logger,
+	target func(string) string) *Restarter {
+	own := ports.Address(t)
+	fixture.Tree(t, dir, map[string]string{
 		"c.js": constitution.Default(), "m.pem": string(pki.Service(t, keys.ValidForDays(time.Now(), 1)).PEM),
 	})
 	c, _, err := config.Read(fmt.Appendf(nil, `{"network":{"node_to_node_interface":{"bind_address":%q},
-"rpc_interfaces":{"main":{"bind_address":%q}}},"command":{"type":"Auto",
-"start":{"constitution_files":["c.js"],"members":[{"certificate_file":"m.pem"}]}}}`, addresses...))
+"rpc_interfaces":{"main":{"bind_address":%q}}},"command":{"type":"Auto","join":{"target_rpc_address":%q},
+"start":{"constitution_files":["c.js"],"members":[{"certificate_file":"m.pem"}]}}}`,
+		ports.Address(t), own, target(own)))
 	fixture.Check(t, err)
-	before := countOwnGoroutines()
-	r := fixture.Must(StartAuto(Options{
+	return fixture.Must(StartAuto(Options{
 		Config: c, Dir: dir, Platform: fixture.Must(virtual.New(strings.NewReader("code")))(t),
-		Log: fixture.Quiet, Now: time.Now, Random: rand.Reader,
+		Log: log, Now: time.Now, Random: rand.Reader,
 	}))(t)
+}
+
+func TestANodeThatJoinsSaysThatItsFoundingMembersHaveNoEffect(t *testing.T) {
+	for joins, target := range map[bool]func(string) string{
+		true:  func(string) string { return ports.Address(t) },
+		false: func(own string) string { return own },
+	} {
+		var log fixture.Log
+		fixture.Check(t, startAutoNode(t, t.TempDir(), log.Logger(), target).Stop())
+		fixture.Equal(t, strings.Contains(log.String(), `no effect" key=command.start`), joins)
+	}
+}
+
+func TestARestartKeepsThePIDFileAndLeavesNothingBehind(t *testing.T) {
+	dir := t.TempDir()
+	before := countOwnGoroutines()
+	r := startAutoNode(t, dir, fixture.Quiet, func(string) string { return "" })
 	founder := r.current.Load()
 	fixture.Eventually(t, "the service is founded", founder.certificates.endorsed.Load)
 
