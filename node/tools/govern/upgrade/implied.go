@@ -34,12 +34,15 @@ func (s *State) impliedProgram(r *Request, isVoted bool) (program, error) {
 	wantsNext := s.hasOlderNode() || !r.PlanOnly && (!isVoted || r.TrialDays == nil)
 	isLeft := func(n *node) bool { return !s.votedCode().matches(n.code) }
 	isUnfinished := isVoted && slices.ContainsFunc(s.trusted, isLeft)
+	// Members who have gone back to an earlier release try this one again.
+	triesAgain := isListed && s.hasOlderNode() && !r.PlanOnly && !r.EndTrial && r.TrialDays == nil &&
+		!s.votedCode().matches(own.Code)
 	switch {
 	case isUnfinished && !r.EndTrial && !s.votedCode().matches(own.Code):
 		return program{Code: s.votedCode(), note: votedCodeNote}, nil
-	case isUnfinished || isVoted && (r.EndTrial || isListed):
+	case isUnfinished || isVoted && (r.EndTrial || isListed && !triesAgain):
 		return program{Code: s.votedCode()}, nil
-	case isListed:
+	case isListed && !isVoted:
 		return own, nil
 	case mayBeOwn && wantsNext: // during a trial, this is a fix that has come out
 		own.note = ownProgramNote

@@ -22,6 +22,10 @@ func TestTheToolIsNotTakenForTheNodesCode(t *testing.T) {
 			n.code = enclave
 		}
 	}
+	wentBack := func(s *State) {
+		onTrial(s)
+		s.policy.Virtual.HostData = []string{own.HostData, newCode.HostData}
+	}
 	plan := Request{PlanOnly: true}
 	for name, c := range map[string]struct {
 		change  func(*State)
@@ -37,6 +41,9 @@ func TestTheToolIsNotTakenForTheNodesCode(t *testing.T) {
 		"two listed codes":       {listed, run.Version, plan, Code{}},
 		"a longer trial":         {onTrial, run.Version, Request{TrialDays: new(9)}, newCode},
 		"a proposal":             {settled, run.Version, Request{}, own},
+		"a second try":           {wentBack, features.OldestPeer, Request{}, own},
+		"the way back":           {wentBack, features.OldestPeer, plan, newCode},
+		"the end of its trial":   {wentBack, features.OldestPeer, Request{EndTrial: true}, newCode},
 		"one on hardware":        {onSGX, run.Version, Request{}, Code{}},
 		"one for concordat-node": {settled, "", Request{Folder: other}, Code{}},
 		"the same in a trial":    {onTrial, "", Request{Folder: other}, newCode},

@@ -115,8 +115,19 @@ func Fetch(ctx context.Context, c *client.Client, r *Request) (s *State, err err
 	if err != nil {
 		return nil, err
 	}
-	s.Code, s.support, s.target = target.Code, target.support, target
+	s.setTarget(target)
 	return s, cmp.Or(s.checkLastTrial(), s.checkFeatures())
+}
+
+// setTarget chooses the code. The way back from the upgrade in force has no trial unless the
+// request names one, or the code that members give up would stay listed for another week.
+func (s *State) setTarget(target program) {
+	s.Code, s.support, s.target = target.Code, target.support, target
+	if s.trialDays == nil && s.voted != nil && s.votedCode() != s.Code &&
+		(slices.Contains(s.voted.OldHostData, s.Code.HostData) ||
+			slices.Contains(s.voted.OldMeasurements, s.Code.Measurement)) {
+		s.trialDays = new(0)
+	}
 }
 
 func checkReleases(ctx context.Context, c *client.Client) error {

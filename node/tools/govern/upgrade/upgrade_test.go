@@ -205,6 +205,9 @@ func TestTargetCode(t *testing.T) {
 		"a fix during the trial")
 	fixture.Equal(t, fixture.Must(s.targetProgram(&Request{EndTrial: true}))(t).Code, newCode)
 	s.policy.Virtual.HostData[0] = own.HostData
+	for _, n := range s.trusted {
+		n.program.Version = "10.0.0"
+	}
 	fixture.Equal(t, fixture.Must(s.targetProgram(&Request{}))(t).Code, newCode,
 		"the old program asks")
 	for _, r := range []Request{
@@ -290,6 +293,27 @@ func TestThePlanShowsTheWayBack(t *testing.T) {
 	s.constitution = strings.ReplaceAll(s.constitution, "trial_days", "days")
 	fixture.Equal(t, s.beginUpgrade()[0].Args["trial_days"], nil)
 	fixture.Contains(t, strings.Join(s.Notes(), " "), "takes no --trial-days")
+}
+
+func TestCodeThatIsGivenUpHasNoTrial(t *testing.T) {
+	fix := Code{HostData: strings.Repeat("2", 64)}
+	for name, c := range map[string]struct {
+		target Code
+		days   *int
+		want   int
+	}{
+		"the way back":        {oldCode, nil, 0},
+		"with a trial":        {oldCode, new(3), 3},
+		"the upgrade itself":  {newCode, nil, tables.DefaultTrialDays},
+		"a fix, on its trial": {fix, nil, tables.DefaultTrialDays},
+	} {
+		s := newState()
+		onTrial(s)
+		s.voted.OldHostData, s.trialDays = []string{oldCode.HostData}, c.days
+		s.setTarget(program{Code: c.target})
+		fixture.Equal(t, s.plannedTrialDays(), c.want, name)
+		fixture.Equal(t, strings.Contains(string(s.NextProposal()), `"trial_days":0`), c.want == 0, name)
+	}
 }
 
 func TestUnattendedConfig(t *testing.T) {
