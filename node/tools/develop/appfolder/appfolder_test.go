@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"concordat/ledger/base/textfile"
 	"concordat/tests/fixture"
 )
 
@@ -142,6 +143,25 @@ func TestOnlyAnAppWithoutACopyGetsThisProgramsLibrary(t *testing.T) {
 	fixture.Fails(t, fixture.Err(f.read(&Reader{})), "run `concordat app update")
 	fixture.Must(UpdateLibrary(f.dir))(t)
 	fixture.Must(f.read(&Reader{}))(t)
+}
+
+func TestTheLibraryIsSuppliedHoweverItsImportIsSaved(t *testing.T) {
+	f := newFolder(t, `app.get("/a", anybody, h)`)
+	fixture.Check(t, os.RemoveAll(f.path("src/concordat")))
+	main := f.path("src/main.js")
+	source := string(fixture.File(t, main))
+	check := func(text, name string) {
+		fixture.Write(t, main, text)
+		app, err := f.read(&Reader{Writes: true})
+		fixture.Check(t, err, name)
+		fixture.Contains(t, app, `"concordat/index.js"`)
+	}
+	for text, name := range textfile.Variants([]byte(source)) {
+		check(string(text), name)
+	}
+	check(strings.Replace(source, "./concordat/", "/concordat/", 1), "from the root")
+	fixture.Tree(t, f.dir, map[string]string{"src/lib/all.js": `export * from '../concordat/index.js';`})
+	check(strings.Replace(source, "./concordat/index.js", "./lib/all.js", 1), "by another module")
 }
 
 // An app that has the library in another folder keeps its digest.

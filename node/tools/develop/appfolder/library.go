@@ -3,12 +3,13 @@
 package appfolder
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
+	"slices"
 
 	"concordat/js-apps/bundle"
 	"concordat/js-apps/library"
@@ -21,6 +22,9 @@ func hasLibraryCopy(dir string) bool {
 	return exists(dir, "src", library.Folder) || exists(dir, "ts", library.Folder)
 }
 
+// libraryImport finds the library's path, from the root of the sources or from a module.
+var libraryImport = regexp.MustCompile(`["'][./]*/` + regexp.QuoteMeta(library.Entry) + `["']`)
+
 // borrowsLibrary reports whether an app imports the library and has no copy of it, as the samples
 // do.
 func borrowsLibrary(dir string) bool {
@@ -28,8 +32,10 @@ func borrowsLibrary(dir string) bool {
 		return false
 	}
 	// Reading the modules reports a file that cannot be read.
-	entry, _ := textfile.ReadBounded(filepath.Join(dir, "src", entryModule), bundle.MaxTotalBytes)
-	return bytes.Contains(entry, []byte("./"+library.Entry))
+	modules, _ := bundle.ReadModules(os.DirFS(dir))
+	return slices.ContainsFunc(modules, func(m bundle.Module) bool {
+		return libraryImport.MatchString(m.Module)
+	})
 }
 
 // readModules returns the modules of a folder, with this program's library if the app borrows it.
