@@ -239,10 +239,7 @@ func (o *Options) validateStart() error {
 			return err
 		}
 	}
-	if o.Sealer == nil && o.usesSealing() {
-		return errors.New("output_files.sealed_ledger_secret_location, command.recover.previous_sealed_ledger_secret_location, sealing_recovery: this platform cannot seal: leave them out and recover with the members' shares, or name attestation.virtual_sealing_key_file on the virtual platform")
-	}
-	return nil
+	return o.Config.CheckSealing(o.Sealer != nil)
 }
 
 // HeldError is the refusal to start a new service in a ledger directory with files. It stays until

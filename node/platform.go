@@ -38,7 +38,7 @@ func (o *Options) detachPlatform() error {
 func (o *Options) detachSealer() {
 	sealer := o.Sealer
 	o.Sealer = nil
-	if !o.usesSealing() {
+	if !o.Config.UsesSealing() {
 		return
 	}
 	var boxes [][]byte
@@ -54,9 +54,4 @@ func (o *Options) previousSealedDir() string {
 		return o.resolvePath(o.Config.Output.Sealed)
 	}
 	return o.resolvePath(o.Config.Command.Recover.PreviousSealed)
-}
-
-// usesSealing reports whether the configuration has the node seal or unseal ledger secrets.
-func (o *Options) usesSealing() bool {
-	return o.Config.Output.Sealed != "" || o.previousSealedDir() != ""
 }

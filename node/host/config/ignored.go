@@ -4,7 +4,6 @@
 package config
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -105,6 +104,10 @@ func (n *Node) findIdleValues() idleValues {
 		"attestation.virtual_sealing_key_file")
 	v.add(n.Ledger.ScrubInterval.Duration == 0, "ledger.scrub_interval is 0",
 		"ledger.scrub_percent")
+	const fetch = "snapshots.backup_fetch."
+	v.add(!n.Snapshots.Backup.Enabled && n.Ledger.ScrubInterval.Duration == 0,
+		"without "+fetch+"enabled or ledger.scrub_interval, a running node fetches no snapshot",
+		fetch+"max_attempts", fetch+"retry_interval", fetch+"max_size")
 	v.add(n.Snapshots.Interval.Duration == 0, "no snapshots are made by snapshots.time_interval",
 		"snapshots.min_tx_count")
 	v.add(c.Interval.Duration == 0, "files_cleanup.interval is 0",
@@ -149,19 +152,3 @@ func (v idleValues) addInterface(at string, i *Interface) {
 
 // maxTarget is the server's own limit for path and query, in bytes.
 const maxTarget = 1 << 20
-
-// CheckEnclave refuses to run unprotected with a file of CCF 2 to 6 that asks for an enclave.
-// isVirtual says whether the node has found no hardware.
-func (n *Node) CheckEnclave(isVirtual bool) error {
-	section, _ := n.Enclave.(map[string]any)
-	platform, _ := section["platform"].(string)
-	kind, _ := section["type"].(string) // CCF 2 and 3 have only this: Release, Debug or Virtual
-	asks := platform+kind != "" && !strings.EqualFold(platform, "Virtual") &&
-		!strings.EqualFold(kind, "Virtual")
-	if asks && isVirtual && n.Attestation.Platform == "" {
-		return errNoEnclave
-	}
-	return nil
-}
-
-var errNoEnclave = errors.New("enclave: the file asks for an enclave, and this machine has none: start the node on a confidential machine, or set attestation.platform to Virtual, which protects nothing")

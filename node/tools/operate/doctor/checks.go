@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -115,7 +116,13 @@ func checkPlatform(_ context.Context, m *Machine, c *config.Node, report reportF
 	if c != nil {
 		wanted = platform.Kind(c.Attestation.Platform)
 	}
-	switch kind, err := m.Platform(wanted); {
+	kind, err := m.Platform(wanted)
+	if err == nil && c != nil {
+		canSeal := kind == platform.SGX || kind == platform.SNP ||
+			kind == platform.Virtual && c.Attestation.VirtualSealingKey != ""
+		err = cmp.Or(c.CheckEnclave(kind == platform.Virtual), c.CheckSealing(canSeal))
+	}
+	switch {
 	case err != nil:
 		report(Fault, "%v", err)
 	case kind == platform.Virtual:

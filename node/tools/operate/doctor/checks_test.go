@@ -107,6 +107,18 @@ func TestFindings(t *testing.T) {
 		{"platform", Warning, "keep secrets only on", func(m *Machine, _ *config.Node) {
 			m.Platform = func(platform.Kind) (platform.Kind, error) { return platform.Virtual, nil }
 		}},
+		{"platform", Fault, "asks for an enclave", func(m *Machine, c *config.Node) {
+			m.Platform = func(platform.Kind) (platform.Kind, error) { return platform.Virtual, nil }
+			c.Enclave = map[string]any{"platform": "SGX"}
+		}},
+		{"platform", Fault, "cannot seal", func(m *Machine, c *config.Node) {
+			m.Platform = func(platform.Kind) (platform.Kind, error) { return platform.Virtual, nil }
+			c.Output.Sealed = "sealed"
+		}},
+		{"platform", Fault, "cannot seal", func(m *Machine, c *config.Node) {
+			m.Platform = func(platform.Kind) (platform.Kind, error) { return platform.TDX, nil }
+			c.Output.Sealed = "sealed"
+		}},
 		{"platform", Fault, "snp_allow_firmware_only", func(m *Machine, _ *config.Node) {
 			m.FirmwareOnlyCloud = true
 		}},
