@@ -4,8 +4,6 @@ package recovery
 
 import (
 	"context"
-	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -46,19 +44,6 @@ func (f *backupFlags) loadRebuild(a *cmdutil.App) (r rejoin.Rebuild, err error) 
 	return r, err
 }
 
-// makeScratchDir makes an empty folder for a command's temporary files. It is in the working
-// folder, which has room for a ledger, and the next run finds it after a power cut.
-func makeScratchDir(c *cobra.Command) (string, error) {
-	dir, err := filepath.Abs(".recover-" + c.Name())
-	if err == nil {
-		err = os.RemoveAll(dir)
-	}
-	if err != nil {
-		return "", err
-	}
-	return dir, os.Mkdir(dir, 0o700)
-}
-
 // rebuildForApproval rebuilds the working folder, and fills in the flags from its new profile.
 func (a app) rebuildForApproval(ctx context.Context, c *cobra.Command, f *approveFlags,
 	name string) error {
@@ -67,11 +52,11 @@ func (a app) rebuildForApproval(ctx context.Context, c *cobra.Command, f *approv
 	}
 	ctx, stop := cmdutil.CancelOnSignal(ctx)
 	defer stop()
-	scratch, err := makeScratchDir(c)
+	scratch, remove, err := makeScratchDir(c.Name())
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(scratch)
+	defer remove()
 	place, err := f.backup.place.OpenPlace(ctx, a.App, name, scratch)
 	if err != nil {
 		return cmdutil.WithCopyExitCode(err)

@@ -3,11 +3,9 @@
 package recovery
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -95,11 +93,11 @@ type start struct {
 }
 
 func (s *start) run(ctx context.Context) error {
-	scratch, err := makeScratchDir(s.cmd)
+	scratch, remove, err := makeScratchDir(s.cmd.Name())
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(scratch)
+	defer remove()
 	if err := s.readBackup(ctx, scratch); err != nil {
 		return err
 	}
@@ -120,9 +118,10 @@ func (s *start) run(ctx context.Context) error {
 	if err := s.prepareLedger(ctx); err != nil {
 		return err
 	}
-	if err := cmp.Or(s.recovery.Instruct("."), os.RemoveAll(scratch)); err != nil {
+	if err := s.recovery.Instruct("."); err != nil {
 		return err
 	}
+	remove() // the node may run for months
 	if s.flags.startsNothing {
 		return s.printPrepared(".", "wrote node/: its node begins the recovery at its next start, however you run it\n"+
 			"for a server, run `concordat systemd export`, and the lines that it prints\n")

@@ -4,16 +4,13 @@ package rejoin
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os"
 	"time"
 
-	"concordat/ledger/base/retry"
-	"concordat/node/host/outputs"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/govern/founding"
+	"concordat/node/tools/shared/folderlock"
 )
 
 // Rebuild says how to rebuild the working folder.
@@ -42,11 +39,12 @@ type Rebuilt struct {
 // Run audits folders of ledger files, and writes what the working folder lacks. It never changes a
 // follower that is there.
 func (r *Rebuild) Run(ctx context.Context, ledgerDirs []string) (*Rebuilt, error) {
-	lock, err := lockFolder(ctx)
+	// `recover start` and `recover approve` run side by side.
+	unlock, err := folderlock.Await(ctx, ".")
 	if err != nil {
 		return nil, err
 	}
-	defer lock.Close()
+	defer unlock()
 	k, err := OpenKept(r.User)
 	if err != nil {
 		return nil, err
@@ -71,23 +69,6 @@ func (r *Rebuild) Run(ctx context.Context, ledgerDirs []string) (*Rebuilt, error
 	at = r.Addresses.WithSeat(at, x.Present.SeatOf(folder.Card.Identity))
 	r.describeCopy(x, folder.Card.Identity, isNew && !memdir.IsRemote(folder.FollowerDir()))
 	return &Rebuilt{folder, x.Present, at, x.Head.Time}, folder.Settle(x.Present, at, r.URLs)
-}
-
-// lockInterval is the time between two attempts to lock the folder.
-const lockInterval = 100 * time.Millisecond
-
-// lockFolder waits its turn, since `recover start` and `recover approve` run side by side.
-func lockFolder(ctx context.Context) (*os.File, error) {
-	dir, err := os.Open(".")
-	if err != nil {
-		return nil, err
-	}
-	for !outputs.TryLock(dir) {
-		if err := retry.Sleep(ctx, lockInterval); err != nil {
-			return nil, errors.Join(err, dir.Close())
-		}
-	}
-	return dir, nil
 }
 
 func (r *Rebuild) auditCopy(ctx context.Context, x *Audit, dirs []string,
