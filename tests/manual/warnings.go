@@ -17,9 +17,10 @@ var (
 )
 
 // timingWarnings are the warnings that only say that a follower, a signature or the loading of a
-// model is slower than the command.
+// model is slower than the command, or that Helm has ended its watch in the middle of an event.
 var timingWarnings = []string{
 	"has yet to be seen by the followers", "are not signed yet", "warning: still loading",
+	"unable to decode an event from the watch stream: context canceled",
 }
 
 // unexpectedWarnings returns the warnings in the real output of a step that its page neither
