@@ -40,7 +40,7 @@ type Register struct {
 	roots             []committedRoot
 	lastSignature     ledger.Seqno // newest committed signature
 	statementsSince   int          // statements committed since
-	lastCosigned      ledger.Seqno // newest signature that a committed statement is about
+	lastCosigned      ledger.Seqno // newest signature that a committed or skipped statement is about
 	lastNeedingCosign ledger.Seqno // newest signature that covers more than statements
 }
 
@@ -117,6 +117,18 @@ func (r *Register) NextStatement() (s *Statement, due bool) {
 		s.Roots, s.Nodes = append(s.Roots, k.Root), k.group
 	}
 	return s, len(s.Roots) > 0
+}
+
+// SkipIfGroupLeft gives a statement up if no majority of its nodes is trusted any more, as after a
+// recovery, and reports whether it did. Such a statement would hold up all later ones.
+func (r *Register) SkipIfGroupLeft(s *Statement) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if checkMajorities(r.trusted, [][]string{s.Nodes}) == nil {
+		return false
+	}
+	r.lastCosigned = max(r.lastCosigned, s.Last().Seqno)
+	return true
 }
 
 // searchRoots returns the index of the first known signature that is not before a seqno.

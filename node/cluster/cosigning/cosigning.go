@@ -149,6 +149,11 @@ func (c *Collector) runRound(ctx context.Context, l Ledger) (busy bool, err erro
 		return true, err
 	}
 	signed, err := c.collectSignatures(ctx, s, before)
+	if errors.Is(err, cosign.ErrRefused) && c.cfg.Register.SkipIfGroupLeft(s) {
+		c.cfg.Log.Info("some roots get no co-signatures, since most of their nodes have left",
+			"from", s.First(), "to", s.Last())
+		return true, nil
+	}
 	if err != nil {
 		return true, err
 	}

@@ -154,6 +154,32 @@ func (g *group) newest() *cosign.Signed {
 	return fixture.Must(latestStatement(g.nodes[0]))(g)
 }
 
+func TestRootsOfNodesThatHaveLeftHoldNothingUp(t *testing.T) {
+	g := newGroup(t, 5, true, true)
+	first := g.nodes[0]
+	g.step(first)
+	before := g.newest()
+	for _, m := range g.nodes[2:] {
+		m.silent = true
+	}
+	g.put("while most are only silent")
+	fixture.Fails(t, fixture.Err(first.runRound(t.Context(), first)), cosign.ErrRefused)
+
+	g.write(func(tx *kv.Tx) {
+		for _, m := range g.nodes[2:] {
+			tx.Map(tables.NodesInfo).Delete([]byte(m.key.ID()))
+		}
+	})
+	g.put("after they have left")
+	g.step(first)
+	fixture.Equal(t, g.newest().Last(), before.Last())
+	g.step(first)
+	a, s := g.anchors(), g.newest()
+	fixture.Equal(t, len(s.Nodes), 2)
+	fixture.Check(t, errors.Join(a.Majority(s), a.Quantum(s)))
+	fixture.Equal(t, g.step(first), false)
+}
+
 func TestAMajoritySigns(t *testing.T) {
 	g := newGroup(t, 3, true, true)
 	first := g.nodes[0]
