@@ -127,11 +127,8 @@ for (const [name, seconds, fail] of [
   });
 }
 
-for (const [status, seconds] of [
-  [200, 30],
-  [502, 60],
-] as const) {
-  test(`after replies, status ${status} without one ends a read at second ${seconds}`, async (t) => {
+for (const status of [200, 502]) {
+  test(`after replies, status ${status} without one fails a read at its timeout`, async (t) => {
     let replies = 1;
     const client = clientOf((_, request) => {
       if (replies-- <= 0) return Promise.resolve({ ...ok, status });
@@ -140,7 +137,7 @@ for (const [status, seconds] of [
     });
     const second = () => Promise.allSettled([client.read("/")]);
     const [outcome] = await settle(t, () => client.read("/").then(second));
-    assert.equal(outcome.status, status === 200 ? "fulfilled" : "rejected");
-    assert.ok(Math.abs(performance.now() / 1000 - seconds) <= 2);
+    assert.equal(outcome.status, "rejected");
+    assert.ok(Math.abs(performance.now() / 1000 - 60) <= 2);
   });
 }
