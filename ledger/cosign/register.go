@@ -40,7 +40,7 @@ type Register struct {
 	roots             []committedRoot
 	lastSignature     ledger.Seqno // newest committed signature
 	statementsSince   int          // statements committed since
-	lastCosigned      ledger.Seqno // newest signature that a committed or skipped statement is about
+	lastCosigned      ledger.Seqno // newest signature of a committed or skipped statement
 	lastNeedingCosign ledger.Seqno // newest signature that covers more than statements
 }
 

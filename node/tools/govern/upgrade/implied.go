@@ -35,8 +35,8 @@ func (s *State) impliedProgram(r *Request, isVoted bool) (program, error) {
 	isLeft := func(n *node) bool { return !s.votedCode().matches(n.code) }
 	isUnfinished := isVoted && slices.ContainsFunc(s.trusted, isLeft)
 	// Members who have gone back to an earlier release try this one again.
-	triesAgain := isListed && s.hasOlderNode() && !r.PlanOnly && !r.EndTrial && r.TrialDays == nil &&
-		!s.votedCode().matches(own.Code)
+	triesAgain := isListed && s.hasOlderNode() && !r.PlanOnly && !r.EndTrial &&
+		r.TrialDays == nil && !s.votedCode().matches(own.Code)
 	switch {
 	case isUnfinished && !r.EndTrial && !s.votedCode().matches(own.Code):
 		return program{Code: s.votedCode(), note: votedCodeNote}, nil
