@@ -17,7 +17,8 @@ import (
 // with the same id is then simply a new one. x-ms-client-request-id counts only if it is a UUID,
 // and only until it has come with another request.
 //
-// A key that is a UUIDv7, and older than what the service remembers of its caller, is a 409.
+// Once the service has dropped the first answer, a repeat is a 409: for ever if the key is a
+// UUIDv7, and otherwise for at least 24 hours after the write.
 //
 // Callers are told apart by their accounts, and those of a Custom policy by Caller.ID, which it
 // should set. Use Finish in place of Ctx.OnLocalCommit, whose changes a repeat would lack, and

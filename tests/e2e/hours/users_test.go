@@ -115,7 +115,7 @@ func (c *consortium) storeIdempotencyKeys(first, last int64) {
 			path := fmt.Sprint("/app/filler/", i)
 			for n := sent.Add(1); n <= last; n = sent.Add(1) {
 				// Do does not wait for the commit. Submit outlasts a busy node and an election.
-				key := fmt.Sprint("filler-", n)
+				key := client.NewKey()
 				a, err := node.Do(c.t.Context(), "POST", path, http.Header{"Idempotency-Key": {key}}, nil)
 				if err != nil || a.Err() != nil {
 					_, err = node.Submit(c.t.Context(), "POST", path, nil)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"concordat/ledger/refusal"
+	"concordat/node/serve/http/idempotency"
 )
 
 // retryPolicy says whether a request runs again before a cause becomes its response.
@@ -57,6 +58,8 @@ var errorMappings = []errorMapping{
 		"This node has no memory for the request now. Nothing of it was recorded: send it again.", "1"},
 	{errNoTime, noRetry, unavailable, CodeTimeUnavailable,
 		"No majority of the nodes has told this one its clock. Nothing of the request was recorded: send it again.", "1"},
+	{idempotency.ErrNoRoom, noRetry, unavailable, CodeTooManyIdempotencyKeys,
+		"The service cannot remember another key of this caller now, so the request did not run: send it again later. Give new requests a UUIDv7 of the present time as their Idempotency-Key, since those have no limit.", "10"},
 	{refusal.ErrNoKeyring, noRetry, unavailable, CodeKeyringUnavailable,
 		"This node cannot use the keyring of erasable data now. Nothing of the request was recorded: send it again, and run `concordat status` if this lasts.", "1"},
 	{errScriptTooBig, noRetry, http.StatusInternalServerError, CodeInternalError,

@@ -9,6 +9,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/refusal"
+	"concordat/node/serve/http/idempotency"
 	"concordat/node/serve/http/server"
 	"concordat/tests/fixture"
 )
@@ -28,6 +29,7 @@ func TestErrorMappings(t *testing.T) {
 		{refusal.ErrDiskFull, `503 retry-after=10 {"error":{"code":"InsufficientStorage","message":"The disks of the service's nodes are nearly full. Nothing of this request was recorded: send it again when the operators have made room."}}`},
 		{errNoMemory, `503 retry-after=1 {"error":{"code":"InsufficientMemory","message":"This node has no memory for the request now. Nothing of it was recorded: send it again."}}`},
 		{errNoTime, `503 retry-after=1 {"error":{"code":"TimeUnavailable","message":"No majority of the nodes has told this one its clock. Nothing of the request was recorded: send it again."}}`},
+		{idempotency.ErrNoRoom, `503 retry-after=10 {"error":{"code":"TooManyIdempotencyKeys","message":"The service cannot remember another key of this caller now, so the request did not run: send it again later. Give new requests a UUIDv7 of the present time as their Idempotency-Key, since those have no limit."}}`},
 		{refusal.ErrNoKeyring, `503 retry-after=1 {"error":{"code":"KeyringUnavailable","message":"This node cannot use the keyring of erasable data now. Nothing of the request was recorded: send it again, and run ` + "`concordat status`" + ` if this lasts."}}`},
 		{errorWithArgs{errScriptTooBig, []any{256}}, `500 {"error":{"code":"InternalError","message":"The script needs more than the 256 MiB that this node has for one: give the node more memory, or let the request do less."}}`},
 		{refusal.ErrReconfiguring, `503 retry-after=1 {"error":{"code":"ReconfigurationInProgress","message":"Another change of the service's nodes is under way. Nothing of this request was recorded: send it again."}}`},

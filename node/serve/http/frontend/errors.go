@@ -131,6 +131,9 @@ const (
 	CodeNotIdempotent = "NotIdempotent"
 	// CodeIdempotencyKeyReused means that the caller has sent another request with this key.
 	CodeIdempotencyKeyReused = "IdempotencyKeyReused"
+	// CodeTooManyIdempotencyKeys means that the service could not remember one more key of this
+	// caller for 24 hours.
+	CodeTooManyIdempotencyKeys = "TooManyIdempotencyKeys"
 	// CodeResponseNotStored means that a repeated request was executed, and its response is gone.
 	CodeResponseNotStored = "ResponseNotStored"
 	// CodeOutcomeUnknown means that a key is older than what the service remembers: an earlier

@@ -94,14 +94,18 @@ func (c *Context) replayResponse() (replayed bool, err error) {
 		"This Idempotency-Key was used for another request: send a new key with each new request.")
 }
 
-// explainUnknownOutcome returns the response to a key of which the store cannot tell whether it is
-// new. Other errors stay as they are.
+// explainUnknownOutcome returns the response to a key that has no row, and may not be new. Other
+// errors stay as they are.
 func explainUnknownOutcome(err error) error {
 	const advice = "which leaves the outcome unknown: check whether an earlier attempt wrote, and only then send a new key."
 	if e, ok := errors.AsType[*idempotency.ExpiredError](err); ok {
 		return outcomeError(CodeOutcomeUnknown,
 			"This key is dated before %s, so the service may have forgotten it, %s",
 			e.Horizon.Format(time.RFC3339), advice)
+	}
+	if errors.Is(err, idempotency.ErrTraced) {
+		return outcomeError(CodeOutcomeUnknown,
+			"This key was used, and the service no longer has its response, %s", advice)
 	}
 	if errors.Is(err, idempotency.ErrOtherRoute) {
 		return outcomeError(CodeOutcomeUnknown,

@@ -351,7 +351,7 @@ func TestTheOldestResponseExpires(t *testing.T) {
 		}
 		fixture.Equal(t, w.rows(), min(i+1, slots))
 	}
-	fixture.Equal(t, w.post("x", keyHeader, "7"), executed("2.13", 15))
+	fixture.Contains(t, w.post("x", keyHeader, "7"), "409 ", outcomeUnknown)
 }
 
 // The age of a key counts from its first attempt, even if that wrote nothing.
@@ -364,7 +364,7 @@ func TestARetryDoesNotRenewAKey(t *testing.T) {
 	w.post("x", keyHeader, "b", "user", "another")
 	fixture.Equal(t, w.post("x", keyHeader, "a"), executed("2.2", 3))
 	w.post("x", keyHeader, "c", "user", "another")
-	fixture.Equal(t, w.post("x", keyHeader, "a"), executed("2.4", 5))
+	fixture.Contains(t, w.post("x", keyHeader, "a"), "409 ", outcomeUnknown)
 }
 
 // A write that fails leaves the old row in its place, and has moved no horizon.
@@ -407,7 +407,7 @@ func TestAFormerPrimaryDropsItsIndex(t *testing.T) {
 		w := newKeyedWorld(t)
 		w.post("x", keyHeader, "a")
 		defer fixture.Background(t, w.front.DropStaleKeyIndexes)()
-		request := &idempotency.Request{View: w.ledger.View()}
+		request := &idempotency.Request{View: w.ledger.View(), Clock: w.front.readClock}
 		findLater := func() error {
 			time.Sleep(staleIndexInterval)
 			synctest.Wait()

@@ -23,9 +23,13 @@ func (c *Context) digestKeyedRequest() (*keyedRequest, error) {
 	k := &keyedRequest{header: header, text: key, standsIn: header != HeaderIdempotencyKey}
 	k.Owner, k.View, k.Routes = ownerOf(c.Caller), c.Ledger().View(), c.routes.fingerprint()
 	k.SetTime(key)
+	k.Clock = c.Frontend.readClock
 	body := sha256.Sum256(c.Req.Body)
 	b := appendTexts(make([]byte, 0, 512), c.Local, c.Query.Raw, c.Req.Get(contentType))
 	k.Content = idempotency.Sum(append(b, body[:]...))
+	if header == headerAzureID {
+		k.SameContents = []idempotency.Digest{k.Content, digestPath(key, c.Local)}
+	}
 
 	// An application's own request id may name several requests.
 	digest := func(route, key string, withContent bool) idempotency.Digest {

@@ -177,7 +177,7 @@ func TestAnOlderPrimaryMayHaveReplacedAnyRow(t *testing.T) {
 }
 
 // Writers race with the same keys while rows move and writes fail.
-func TestNoKeyWithATimeWritesTwice(t *testing.T) {
+func TestNoKeyWritesTwice(t *testing.T) {
 	w := newWorld(t, func(c *Config) {
 		c.addToApp(Endpoint{
 			Verb: "POST", Path: "/once", Auth: []Policy{headerPolicy{}}, Idempotency: &Idempotency{},
@@ -193,7 +193,9 @@ func TestNoKeyWithATimeWritesTwice(t *testing.T) {
 	}
 	keys := make([]string, 1500)
 	for i := range keys {
-		keys[i] = keyAt(time.Duration(i)*time.Second - time.Hour)
+		if keys[i] = keyAt(time.Duration(i)*time.Second - time.Hour); i%3 == 0 {
+			keys[i] = fmt.Sprint("order-", i)
+		}
 	}
 	var ids sync.Map
 	send := func(i int) {

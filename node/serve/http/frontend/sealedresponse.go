@@ -35,16 +35,14 @@ func (c *Context) sealResponse(kind idempotency.Kind, response []byte) ([]byte, 
 // name several requests needs them to find its row.
 func (c *Context) hideContent() {
 	k := c.keyed
-	k.Content, k.LegacyKey = c.digestPath(), k.Key
+	k.Content, k.LegacyKey = digestPath(k.text, c.Local), k.Key
 	if k.SealedAlias != nil {
 		k.Aliases[1] = k.SealedAlias.Digest()
 	}
 }
 
 // digestPath returns all that tells two requests with one key apart, once a subject is erased.
-func (c *Context) digestPath() idempotency.Digest {
-	return digestTexts("path", c.keyed.text, c.Local)
-}
+func digestPath(key, path string) idempotency.Digest { return digestTexts("path", key, path) }
 
 // sealedAlias names a request by its credentials and its path.
 type sealedAlias struct{ c *Context }
@@ -70,7 +68,7 @@ func (c *Context) openRow(row *idempotency.Row) error {
 	case len(plain) >= sealedHeadSize:
 		row.Content, row.Kind = idempotency.Digest(plain), idempotency.Kind(plain[sealedHeadSize-1])
 		row.Response = plain[sealedHeadSize:]
-	case row.Content == c.digestPath():
+	case row.Content == digestPath(c.keyed.text, c.Local):
 		row.Content = c.keyed.Content
 	}
 	return nil

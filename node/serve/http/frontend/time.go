@@ -57,7 +57,10 @@ func (f *Frontend) readClock() (int64, error) {
 		return time.Now().UnixMilli(), nil
 	}
 	now, err := f.cfg.Clock()
-	return min(now.UnixMilli(), txtime.Max), err
+	if err != nil {
+		return 0, errNoTime
+	}
+	return min(now.UnixMilli(), txtime.Max), nil
 }
 
 // lacksTime reports whether this run asked for the time in vain.

@@ -18,7 +18,7 @@ const (
 	// horizonStep is what horizons are rounded up to. Each change of one makes the running requests
 	// of its owner conflict.
 	horizonStep unixMillis = 1000
-	// maxClockLead is how far a key's time may be ahead and still count as a time.
+	// maxClockLead is how far a key's time may be ahead and still move a horizon.
 	maxClockLead unixMillis = 24 * 60 * 60 * 1000
 	// minLap is less than a service needs to fill the ring.
 	minLap unixMillis = 1000
@@ -47,15 +47,22 @@ func parseKeyTime(key string) unixMillis {
 	return max(1, unixMillis(binary.BigEndian.Uint64(id[:])>>16))
 }
 
-// timeToStore returns how far the key will move its owner's horizon when it is forgotten.
-func (r *Request) timeToStore() unixMillis {
-	switch {
-	case r.time == 0 || r.time > nowMillis()+maxClockLead:
-		return 0
-	case r.Owner == AnonymousOwner: // strangers share this horizon
-		return min(r.time, nowMillis())
+// fitsHorizon reports whether a key with this time may move its owner's horizon. Any other key
+// leaves traces, so a wrong clock here lets no key write twice.
+func fitsHorizon(owner Digest, time unixMillis) bool {
+	if owner == AnonymousOwner { // strangers share this horizon
+		return time != 0 && time <= nowMillis()
 	}
-	return r.time
+	return time != 0 && time <= nowMillis()+maxClockLead
+}
+
+// timeToStore returns the key's time, negated if it is too far ahead for the horizon. Nodes of
+// 0.7.0 move no horizon for such a row.
+func (r *Request) timeToStore() unixMillis {
+	if fitsHorizon(r.Owner, r.time) {
+		return r.time
+	}
+	return -r.time
 }
 
 // ExpiredError refuses a key that the store does not have, but may have had.
@@ -92,17 +99,17 @@ func readHorizon(tx *kv.Tx, owner Digest) (unixMillis, error) {
 	return unixMillis(binary.LittleEndian.Uint64(value)), nil
 }
 
-// advanceHorizon records that a transaction forgets a row.
-func advanceHorizon(tx *kv.Tx, row rowLabel) error {
-	if row.time == 0 {
+// advanceHorizon records that a transaction forgets a key with this time.
+func advanceHorizon(tx *kv.Tx, owner Digest, time unixMillis) error {
+	if time == 0 {
 		return nil
 	}
-	horizon, err := readHorizon(tx, row.owner)
-	if err != nil || row.time < horizon {
+	horizon, err := readHorizon(tx, owner)
+	if err != nil || time < horizon {
 		return err
 	}
-	horizon = (row.time/horizonStep + 1) * horizonStep
-	tx.Map(HorizonTable).Put(row.owner[:], binary.LittleEndian.AppendUint64(nil, uint64(horizon)))
+	horizon = (time/horizonStep + 1) * horizonStep
+	tx.Map(HorizonTable).Put(owner[:], binary.LittleEndian.AppendUint64(nil, uint64(horizon)))
 	return nil
 }
 

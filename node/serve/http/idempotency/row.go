@@ -14,7 +14,8 @@ const (
 	Table = "ccf.internal.concordat.idempotency"
 	// ReserveTable has rows that have left the ring, by key, each after its seqno.
 	ReserveTable = Table + ".reserve"
-	// HorizonTable has, by owner, a time that is after those of all its forgotten keys.
+	// HorizonTable has, by owner, a time that is after those of all its forgotten keys. Under
+	// longer keys it has the traces of keys that such a time does not cover.
 	HorizonTable = Table + ".horizons"
 )
 
@@ -46,7 +47,7 @@ type storedRow struct {
 // is legacyOwner.
 type rowLabel struct {
 	key, owner Digest
-	time       unixMillis // of the key; 0 for none
+	time       unixMillis // of the key; 0 for none, negated if it was too far ahead
 	kind       Kind
 }
 

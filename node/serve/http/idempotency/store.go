@@ -10,7 +10,8 @@ import (
 )
 
 // This file reads and writes the rows of keys. The transaction that takes a row out of the ring
-// also moves it to the reserve, or its owner's horizon past it. So no state lacks all three.
+// also moves it to the reserve, or its owner's horizon past it, or leaves traces of it. So no state
+// lacks all four.
 
 // Digest is half of a SHA-256. A collision concerns only its maker, and the key of another caller
 // takes a second preimage.
@@ -49,10 +50,16 @@ type Request struct {
 	Routes uint64
 	// Content tells the request from others with the same key.
 	Content Digest
+	// SameContents are those under which a trace is of this request, if the key may name several
+	// requests. It is nil for any other key.
+	SameContents []Digest
 	// Owner is the caller on whose account the key is retained.
 	Owner Digest
 	// View is the only one in which the transaction may be sequenced.
 	View ledger.View
+	// Clock returns the time that a majority of the nodes confirms, in Unix milliseconds. Only
+	// traces need it, and its error is returned as it is.
+	Clock func() (int64, error)
 
 	time  unixMillis // 0 unless the key is a UUIDv7
 	write ringWrite
@@ -84,7 +91,7 @@ func (r *storedRow) found(seqno ledger.Seqno, reserved bool) *Row {
 }
 
 // Find returns the row of a request's key, nil if the key is new. If the store cannot tell, the
-// error is an *ExpiredError or ErrOtherRoute.
+// error is an *ExpiredError or ErrOtherRoute. ErrTraced and ErrNoRoom also forbid a run.
 func (s *Store) Find(l Ledger, tx *kv.Tx, r *Request) (*Row, error) {
 	row, err := s.findRow(l, tx, r.View, &r.Key)
 	if row == nil && err == nil && r.LegacyKey != r.Key {
@@ -95,6 +102,9 @@ func (s *Store) Find(l Ledger, tx *kv.Tx, r *Request) (*Row, error) {
 	}
 	if row == nil && err == nil {
 		err = s.checkHorizon(tx, r)
+	}
+	if row == nil && err == nil {
+		err = s.checkTraces(tx, r)
 	}
 	return row, err
 }
@@ -135,7 +145,7 @@ func (s *Store) Put(l Ledger, tx *kv.Tx, r *Request, kind Kind, response []byte)
 		tx.Map(HorizonTable).Put(legacyOwner[:], r.write.legacy)
 	}
 	at := s.rowKey(r.write.number)
-	if err := s.vacateRow(tx, &r.write, at); err != nil {
+	if err := s.vacateRow(tx, r, at); err != nil {
 		return err
 	}
 	row := storedRow{
@@ -156,8 +166,8 @@ func (s *Store) End(r *Request, sequenced bool) {
 
 // vacateRow reserves or forgets a row of the ring. Its read also makes two attempts of one request
 // conflict.
-func (s *Store) vacateRow(tx *kv.Tx, w *ringWrite, at []byte) error {
-	ring := tx.Map(Table)
+func (s *Store) vacateRow(tx *kv.Tx, r *Request, at []byte) error {
+	ring, w := tx.Map(Table), &r.write
 	value, ok := ring.Get(at)
 	if !ok {
 		return nil
@@ -168,10 +178,10 @@ func (s *Store) vacateRow(tx *kv.Tx, w *ringWrite, at []byte) error {
 	}
 	s.planReplacement(w, &old)
 	if !w.reserves {
-		return advanceHorizon(tx, old.rowLabel)
+		return s.forgetRow(tx, r, &old)
 	}
 	if w.drops {
-		if err := forgetReservedRow(tx, w.dropped.key[:]); err != nil {
+		if err := s.forgetReservedRow(tx, r, w.dropped.key[:]); err != nil {
 			return err
 		}
 	}
@@ -180,7 +190,7 @@ func (s *Store) vacateRow(tx *kv.Tx, w *ringWrite, at []byte) error {
 	return nil
 }
 
-func forgetReservedRow(tx *kv.Tx, key []byte) error {
+func (s *Store) forgetReservedRow(tx *kv.Tx, r *Request, key []byte) error {
 	reserve := tx.Map(ReserveTable)
 	value, ok := reserve.Get(key)
 	if !ok { // it is newer than the snapshot, so the transaction conflicts
@@ -191,7 +201,7 @@ func forgetReservedRow(tx *kv.Tx, key []byte) error {
 		return err
 	}
 	reserve.Delete(key)
-	return advanceHorizon(tx, row.rowLabel)
+	return s.forgetRow(tx, r, &row)
 }
 
 // MarkReused overwrites the row of a request id that has come with a second request. Only nodes

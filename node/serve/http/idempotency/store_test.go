@@ -28,6 +28,10 @@ func (l *testLedger) Begin() *kv.Tx     { l.reads++; return l.Store.Begin() }
 func (l *testLedger) View() ledger.View { return 2 + l.elections }
 func (*testLedger) CanReplicate() bool  { return true }
 
+func clockAt(millis int64) func() (int64, error) {
+	return func() (int64, error) { return millis, nil }
+}
+
 var emptyResponse = make([]byte, responseHeadSize+4)
 
 // submit stores a request unless it has a row, and reports whether it has.
@@ -36,7 +40,7 @@ func (l *testLedger) submit(t *testing.T, s *Store, key, routes byte) (repeats b
 	defer tx.Release()
 	r := &Request{
 		Key: Digest{key, routes}, Aliases: Aliases{{key, 1}}, Routes: uint64(routes),
-		View: l.View(),
+		View: l.View(), Clock: clockAt(1),
 	}
 	if fixture.Must(s.Find(l, tx, r))(t) != nil {
 		return true
