@@ -131,8 +131,10 @@ func (c *Client) tryEachNode(ctx context.Context,
 		}
 		if err == nil {
 			c.preferred.Store(int64(at))
-			retryable = isPassingRefusal(a) || r.isIdempotent() &&
-				(a.Status == http.StatusServiceUnavailable || a.Status == http.StatusGatewayTimeout)
+			// A GET whose timeout names a transaction may have written.
+			isLate := a.Status == http.StatusGatewayTimeout && a.Header.Get(TxIDHeader) == ""
+			retryable = isPassingRefusal(a) ||
+				r.isIdempotent() && (a.Status == http.StatusServiceUnavailable || isLate)
 			if retryable && c.retryTimeout > 0 {
 				c.preferred.Store(int64(at+1) % int64(len(urls))) // another node may know more
 			}

@@ -45,8 +45,10 @@ func (a *app) callCmd() *cobra.Command {
 			"--data stands for the id of NAME's certificate there. Without --service-cert the certificate is service_cert.pem\n" +
 			"here, or that of the service which `concordat dev` runs here.\n\n" +
 			"With --pin, the request is sent only after the nodes' evidence has shown the pinned code. Exit code 4 means that it has not.\n\n" +
-			"With --committed or --save-receipt, a write gets an idempotency key, and is retried where that cannot write twice. If its\n" +
-			"outcome stays unknown, the command prints that key. Exit code 3 always means that the same command is safe to repeat.",
+			"A write is reported once it is committed. It gets an idempotency key, and is retried where that cannot write twice. If its\n" +
+			"outcome stays unknown, the command prints that key. Exit code 3 always means that the same command is safe to repeat.\n\n" +
+			"A read shows all that was committed before it, so it needs a quorum. A read below /node, or with --committed=false,\n" +
+			"shows what one node has.",
 		Example: "  concordat call /app/commit\n" +
 			"  concordat call '/app/accounts/{user0}/main' --as member0 --method PUT\n" +
 			"  concordat call /app/log/private --as user0 --data '{\"id\":1,\"msg\":\"hello\"}' --save-receipt receipt.json",
@@ -68,8 +70,8 @@ func (a *app) callCmd() *cobra.Command {
 		"header, as 'name: value'; may be given several times")
 	c.Flags().BoolVarP(&f.includeHeaders, "include", "i", false,
 		"print status and headers before the body")
-	c.Flags().BoolVar(&f.committed, "committed", false,
-		"wait until the transaction is committed")
+	c.Flags().BoolVar(&f.committed, "committed", true,
+		"answer only with what is committed; --committed=false takes a node's first answer, which may be stale or rolled back")
 	c.Flags().StringVar(&f.receipt, "save-receipt", "",
 		"write the receipt of the transaction to this file; for a provable endpoint, the proof of its answer")
 	return cmdutil.AllowIDOutput(c)
@@ -96,7 +98,7 @@ func (a *app) runCall(ctx context.Context, f *callFlags, path string) error {
 	}
 	if f.wait.Wait && f.method != http.MethodGet {
 		return usage(
-			"--wait repeats the request, so it is only for GET: --committed waits for a write")
+			"--wait repeats the request, so it is only for GET: a write waits for its commit without it")
 	}
 	if f.receipt != "" {
 		if err := cmdutil.CheckOutputFile(f.receipt); err != nil {
@@ -112,6 +114,9 @@ func (a *app) runCall(ctx context.Context, f *callFlags, path string) error {
 	if err != nil {
 		return err
 	}
+	if err := f.awaitCommit(ctx, a.Err, c, path, &result.Answer); err != nil {
+		return err
+	}
 	failure := f.judgeResult(result)
 	// The proof is saved first: a closed standard output would end the command.
 	saveErr := f.saveEvidence(ctx, a.Err, c, body, result, failure)
@@ -121,7 +126,7 @@ func (a *app) runCall(ctx context.Context, f *callFlags, path string) error {
 // fetchResult sends the request, and returns its last answer.
 func (f *callFlags) fetchResult(ctx context.Context, c *client.Client, path string,
 	header http.Header, body []byte) (*client.Result, error) {
-	if f.submits(header) {
+	if f.submits(path, header) {
 		result, failed := submit(ctx, c, f.method, path, header, body)
 		if failed != nil {
 			return nil, explainOutcome(failed, header)
@@ -139,6 +144,9 @@ func (f *callFlags) fetchResult(ctx context.Context, c *client.Client, path stri
 func (f *callFlags) judgeResult(r *client.Result) error {
 	if f.writes() && r.IsInDoubt() {
 		return cmdutil.NotRetryable(fmt.Errorf("%w (%s)", r.Err(), lookBeforeRepeat))
+	}
+	if f.committed && errorCode(&r.Answer) == "ReadNotConfirmed" && !f.writes() {
+		return fmt.Errorf("%w %s", r.Err(), readOneNode)
 	}
 	return r.Err()
 }
@@ -160,7 +168,7 @@ func (a *app) printResponse(f *callFlags, response *client.Answer) error {
 func (f *callFlags) send(ctx context.Context, c *client.Client, path string, header http.Header,
 	body []byte) (response *client.Answer, err error) {
 	err = f.wait.Poll(ctx, func(ctx context.Context) (err error) {
-		switch response, err = c.Do(ctx, f.method, path, header, body); {
+		switch response, err = f.exchange(ctx, c, path, header, body); {
 		case err != nil || !f.wait.Wait:
 			return err
 		case response.Status == http.StatusAccepted:
@@ -229,9 +237,6 @@ func (f *callFlags) buildRequest() (http.Header, []byte, error) {
 		}
 		header.Add(strings.TrimSpace(name), strings.TrimSpace(value))
 	}
-	if f.committed {
-		header.Set("x-concordat-wait", "committed")
-	}
 	var body []byte
 	if name, ok := strings.CutPrefix(f.data, "@"); ok {
 		var err error
@@ -250,7 +255,7 @@ func (f *callFlags) buildRequest() (http.Header, []byte, error) {
 	if f.data != "" && header.Get("content-type") == "" {
 		header.Set("content-type", "application/json")
 	}
-	if f.receipt != "" || f.writes() { // so that the node says whether the request wrote
+	if f.committed || f.receipt != "" || f.writes() { // so that the node says what it has done
 		header.Set(client.AttemptHeader, rand.Text())
 	}
 	return header, body, nil

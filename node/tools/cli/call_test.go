@@ -17,6 +17,7 @@ import (
 // echoHandler answers with what it got, and refuses /refused.
 func echoHandler(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("x-ms-ccf-transaction-id", "2.7")
+	w.Header().Set("x-concordat-reply-to", r.Header.Get("x-concordat-attempt"))
 	if r.URL.Path == "/own" { // an application's own form of an error
 		w.WriteHeader(http.StatusBadRequest)
 		fmt.Fprint(w, `{"error":"not enough money"}`)
@@ -54,7 +55,7 @@ func TestCall(t *testing.T) {
 		{[]string{"/x?y=1"}, `GET /x?y=1 by nobody:   ""` + "\n"},
 		{[]string{"/of/{carol}/{bob}", "--as", "carol"}, "GET /of/" + id + `/%7Bbob%7D by carol:   ""` + "\n"},
 		{[]string{"/x", "--data", `{"to":"{carol}"}`, "--committed"}, `POST /x by nobody: application/json committed+proof;idempotent "{\"to\":\"` + id + `\"}"` + "\n"},
-		{[]string{"/x", "--data", "@" + filepath.Join(dir, "body"), "-X", "PUT", "-H", "Content-Type: text/plain"}, `PUT /x by nobody: text/plain  "{carol}"` + "\n"},
+		{[]string{"/x", "--data", "@" + filepath.Join(dir, "body"), "-X", "PUT", "-H", "Content-Type: text/plain", "--committed=false"}, `PUT /x by nobody: text/plain  "{carol}"` + "\n"},
 		{[]string{"/x", "--output", "id"}, "2.7\n"},
 		{[]string{"/cose"}, "\xd2\x84\x58\x7d\xa4"},
 	} {

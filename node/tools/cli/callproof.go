@@ -28,8 +28,8 @@ func (f *callFlags) sendForProof(ctx context.Context, c *client.Client, path str
 		response.Header.Get(answer.UnprovenHeader) != answer.UnprovenNotRequested {
 		return response, err
 	}
-	_, options, _ := strings.Cut(header.Get("x-concordat-wait"), ";")
-	header.Set("x-concordat-wait", answer.Wait+";"+options)
+	_, options, _ := strings.Cut(header.Get(waitHeader), ";")
+	header.Set(waitHeader, answer.Wait+";"+options)
 	return f.send(ctx, c, path, header, body)
 }
 

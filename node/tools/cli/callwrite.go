@@ -22,16 +22,27 @@ func (f *callFlags) writes() bool {
 }
 
 // submits reports whether the request goes through Submit. That would replace the caller's own
-// wait, and refuses X-Idempotency-Key, so such a request is sent once as it is.
-func (f *callFlags) submits(header http.Header) bool {
-	waits := f.committed || f.receipt != "" && header.Get("x-concordat-wait") == ""
-	return f.writes() && waits && header.Get("X-Idempotency-Key") == ""
+// wait, and refuses X-Idempotency-Key. Its key would also take the place of a request id, by which
+// the endpoint knows a repeat of the command. So such a request is sent once as it is.
+func (f *callFlags) submits(path string, header http.Header) bool {
+	return f.writes() && (f.committed || f.receipt != "") && !isOfNode(path) &&
+		header.Get(waitHeader) == "" && header.Get("X-Idempotency-Key") == "" &&
+		(header.Get(idempotencyHeader) != "" || !mayHaveRequestID(header))
 }
 
-// submit returns the last answer to a write, also if that is a refusal. After an interruption it
-// still tells the outcome.
-func submit(ctx context.Context, c *client.Client, method, path string, header http.Header,
-	body []byte) (*client.Result, *client.CallError) {
+// mayHaveRequestID reports whether there is a header that an endpoint could take for a key.
+func mayHaveRequestID(header http.Header) bool {
+	for name := range header {
+		if !slices.Contains([]string{"Accept", "Authorization", "Content-Type"}, name) &&
+			!strings.HasPrefix(name, "X-Concordat-") {
+			return true
+		}
+	}
+	return false
+}
+
+// callOptions returns those for Submit and Read.
+func callOptions(header http.Header) []client.CallOption {
 	options := []client.CallOption{client.FailFast()}
 	for name, values := range header {
 		if value := strings.Join(values, ", "); name == idempotencyHeader {
@@ -40,14 +51,26 @@ func submit(ctx context.Context, c *client.Client, method, path string, header h
 			options = append(options, client.WithHeader(name, value))
 		}
 	}
+	return options
+}
+
+// escapePath does to a path what Do would, since Submit and Read refuse blanks and fragments.
+func escapePath(path string) string {
+	path, _, _ = strings.Cut(strings.ReplaceAll(path, " ", "%20"), "#")
+	return path
+}
+
+// submit returns the last answer to a write, also if that is a refusal. After an interruption it
+// still tells the outcome.
+func submit(ctx context.Context, c *client.Client, method, path string, header http.Header,
+	body []byte) (*client.Result, *client.CallError) {
 	var content any
 	if body != nil {
 		content = body
 	}
 	ctx, stop := cmdutil.CancelOnSignal(ctx)
 	defer stop()
-	path, _, _ = strings.Cut(strings.ReplaceAll(path, " ", "%20"), "#")
-	result, err := c.Submit(ctx, method, path, content, options...)
+	result, err := c.Submit(ctx, method, escapePath(path), content, callOptions(header)...)
 	failed, _ := errors.AsType[*client.CallError](err)
 	_, isAnswer := errors.AsType[*client.ServiceError](err) // or the result is an earlier attempt's
 	if isAnswer && failed.Result != nil && !errors.Is(failed, client.ErrUnknown) {

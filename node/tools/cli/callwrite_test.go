@@ -44,7 +44,7 @@ func TestAWriteIsRepeatedOnlyUnderItsKey(t *testing.T) {
 	first := <-keys
 	fixture.Equal(t, first != "" && first == <-keys, true)
 
-	for _, args := range [][]string{nil, {"--committed"}, {"--committed", "-H", "Idempotency-Key: k"}} {
+	for _, args := range [][]string{{"--committed=false"}, nil, {"--committed", "-H", "Idempotency-Key: k"}} {
 		flags, keys = losingNode(t, false, 9)
 		call(flags, args...).Exits(exitError).PrintsStderr("could write twice")
 		fixture.Equal(t, len(keys), 1, args)
