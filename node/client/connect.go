@@ -19,7 +19,7 @@ import (
 	"concordat/node/client/profile"
 )
 
-// maxConfigBytes bounds a certificate, a pin, and the addresses beside a profile.
+// maxConfigBytes bounds a certificate, and the addresses beside a profile.
 const maxConfigBytes = 1 << 20
 
 const coseType = "application/cose"
@@ -62,8 +62,8 @@ func TokenFrom(source func(context.Context) (string, error)) Credential {
 }
 
 // Connect makes a client for the nodes at some addresses. It trusts only trustFile: ca_cert.pem,
-// which outlasts recoveries, service_cert.pem, a file with several of these, or the pin of
-// `concordat attest verify`. It sends nothing yet.
+// which outlasts recoveries, service_cert.pem, or a file with several of these. It refuses a pin,
+// which only package attested can check. It sends nothing yet.
 func Connect(urls []string, trustFile string, as Credential) (*Client, error) {
 	return Settings{}.Connect(urls, trustFile, as)
 }
@@ -100,10 +100,7 @@ func (s Settings) ConnectTrusting(urls []string, trusted []byte, as Credential) 
 }
 
 func (s Settings) options(urls []string, trusted []byte) Options {
-	return Options{
-		URL: strings.Join(urls, ","), ServiceCert: []byte(parseTrust(trusted).Service),
-		Demand: s.Demand,
-	}
+	return Options{URL: strings.Join(urls, ","), ServiceCert: slices.Clone(trusted), Demand: s.Demand}
 }
 
 // loadKey returns the key that signs bodies, or puts that for TLS into the options.

@@ -1,7 +1,8 @@
 package client
 
 import (
-	"encoding/json"
+	"bytes"
+	"errors"
 	"fmt"
 
 	"concordat/ledger"
@@ -51,43 +52,38 @@ type Verified struct {
 	Unsigned []string
 }
 
-// trust has the members of a pin that need no evidence of hardware.
-type trust struct {
-	Service string `json:"service_certificate"`
-	App     string `json:"app"`
-}
+// errPin refuses a pin in the place of a certificate, since its code would stay unchecked.
+var errPin = errors.New("this is a pin, and package client cannot check its code: use package attested, or give ca_cert.pem to trust any code that members admit")
 
-// parseTrust reads a pin, and takes any other text for a certificate.
-func parseTrust(text []byte) (t trust) {
-	err := json.Unmarshal(text, &t)
-	if err != nil {
-		return trust{Service: string(text)}
-	}
-	return t
+// isPin reports whether a trusted file is JSON, as a pin is and no certificate.
+func isPin(trusted []byte) bool {
+	return bytes.HasPrefix(bytes.TrimLeft(trusted, "\ufeff \t\r\n"), []byte("{"))
 }
 
 // Verify checks a proof, or the receipt of a transaction, offline. trusted is the content of
-// ca_cert.pem, of service_cert.pem, of a file with several of these, or of a pin, whose app is then
-// demanded too. Errors about the file are receipt.ErrInvalid or receipt.ErrMalformed.
+// ca_cert.pem, of service_cert.pem, or of a file with several of these. A pin is refused. Errors
+// about the file are receipt.ErrInvalid or receipt.ErrMalformed.
 func Verify(file, trusted []byte, want Expect) (*Verified, error) {
-	return (&Verifier{trust: parseTrust(trusted)}).Verify(file, want)
+	return (&Verifier{trusted: trusted}).Verify(file, want)
 }
 
 // Verifier is Verify for a program that checks many proofs. It verifies the certificates of each
 // node once, and each signature that several transactions share. It is safe for concurrent use.
 type Verifier struct {
-	trust  trust
-	memory *receipt.Memory // nil remembers nothing
+	trusted []byte
+	memory  *receipt.Memory // nil remembers nothing
 }
 
 // NewVerifier takes what Verify takes as trusted.
 func NewVerifier(trusted []byte) *Verifier {
-	return &Verifier{parseTrust(trusted), new(receipt.Memory)}
+	return &Verifier{bytes.Clone(trusted), new(receipt.Memory)}
 }
 
 // Verify is the function Verify.
 func (by *Verifier) Verify(file []byte, want Expect) (*Verified, error) {
-	t := by.trust
+	if isPin(by.trusted) {
+		return nil, errPin
+	}
 	o, err := want.options()
 	if err != nil {
 		return nil, err
@@ -96,19 +92,17 @@ func (by *Verifier) Verify(file []byte, want Expect) (*Verified, error) {
 	var v *Verified
 	switch {
 	case proof.Resembles(file):
-		v, err = verifyProof(file, want.Receipt, []byte(t.Service), o)
+		v, err = verifyProof(file, want.Receipt, by.trusted, o)
 	case want.Receipt != nil:
 		err = fmt.Errorf("%w: it is no proof, so verify the other receipt by itself", receipt.ErrInvalid)
 	default:
-		v, err = verifyReceipt(file, []byte(t.Service), o)
+		v, err = verifyReceipt(file, by.trusted, o)
 	}
 	if err != nil {
 		return nil, err
 	}
-	for _, app := range []string{want.App, t.App} {
-		if app != "" && !v.isAnswerOf(app) {
-			return nil, fmt.Errorf("%w: it proves no answer of app %.64q", receipt.ErrInvalid, app)
-		}
+	if want.App != "" && !v.isAnswerOf(want.App) {
+		return nil, fmt.Errorf("%w: it proves no answer of app %.64q", receipt.ErrInvalid, want.App)
 	}
 	return v, nil
 }

@@ -13,6 +13,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/proof"
 	"concordat/ledger/receipt"
+	"concordat/node/client/credential"
 	"concordat/tests/fixture"
 )
 
@@ -55,19 +56,39 @@ func TestVerdictsOfThePublicVectors(t *testing.T) {
 	}
 }
 
-func TestAPinAndItsCallerBothDemandTheirApp(t *testing.T) {
+func TestACallerDemandsItsApp(t *testing.T) {
 	v := loadVerdicts(t, "proofs.json")
 	file := []byte(v.Proofs[0].File)
-	verify := func(file []byte, pinned, demanded string) error {
-		pin := fmt.Appendf(nil, `{"service_certificate":%q,"app":%q}`, v.Certificates["service"], pinned)
-		return fixture.Err(Verify(file, pin, Expect{App: demanded}))
+	verify := func(file []byte, app string) error {
+		return fixture.Err(Verify(file, []byte(v.Certificates["service"]), Expect{App: app}))
 	}
 	bare := fixture.Must(proof.Parse(file))(t).Receipt
-	fixture.Check(t, verify(file, v.App, v.App))
-	fixture.Check(t, verify(bare, "", ""))
-	fixture.Fails(t, verify(file, "other", v.App), receipt.ErrInvalid)
-	fixture.Fails(t, verify(file, v.App, "other"), receipt.ErrInvalid)
-	fixture.Fails(t, verify(bare, v.App, ""), receipt.ErrInvalid)
+	fixture.Check(t, verify(file, v.App))
+	fixture.Check(t, verify(bare, ""))
+	fixture.Fails(t, verify(file, "other"), receipt.ErrInvalid)
+	fixture.Fails(t, verify(bare, v.App), receipt.ErrInvalid)
+}
+
+// This package cannot check a pin's code, wherever the pin is given.
+func TestAPinIsRefused(t *testing.T) {
+	v, urls := loadVerdicts(t, "proofs.json"), []string{"https://127.0.0.1:1"}
+	cert, file := v.Certificates["service"], []byte(v.Proofs[0].File)
+	former := fixture.Must(Settings{}.ConnectTrusting(urls, []byte(cert), Credential{}))(t)
+	for _, start := range []string{"", "\r\n ", "\ufeff"} {
+		pin := fmt.Appendf(nil, `%s{"service_certificate":%q,"code":[{"measurement":"00"}],"app":%q}`,
+			start, cert, v.App)
+		path := fixture.Save(t, "ca_cert.pem", string(pin))
+		for _, err := range []error{
+			fixture.Err(Connect(urls, path, Credential{})),
+			fixture.Err(Settings{}.Reconnect(former, pin)),
+			fixture.Err(New(Options{URL: urls[0], ServiceCert: pin})),
+			fixture.Err(Verify(file, pin, Expect{})),
+			fixture.Err(NewVerifier(pin).Verify(file, Expect{})),
+		} {
+			fixture.Fails(t, err, errPin)
+		}
+		fixture.Fails(t, fixture.Err(credential.Reader{}.ReadCert(path)), "give it with --pin")
+	}
 }
 
 // submitForProof makes a call that gets the parts of a proof, after change has seen its answer.

@@ -37,6 +37,9 @@ type Settings struct {
 
 // tlsConfig returns a configuration that trusts the certificates of a PEM text.
 func (s Settings) tlsConfig(trusted []byte) (*tls.Config, error) {
+	if isPin(trusted) {
+		return nil, errPin
+	}
 	conf := &tls.Config{}
 	if s.TLS != nil {
 		conf = s.TLS.Clone()

@@ -64,25 +64,19 @@ func (s devShell) runSource(t *testing.T, p *program, source string) string {
 	return s.Exec(l.command)
 }
 
-// runManual runs the examples of CLIENTS.md, and again with a pin in the place of ca_cert.pem.
+// runManual runs the examples of CLIENTS.md.
 func runManual(t *testing.T, programs []*program) {
 	s := startDev(t, "concordat app new app", "app")
 	page := manual.Read(t, "CLIENTS.md").Replace("https://127.0.0.1:8000", s.url)
-	for _, prepare := range []string{"true",
-		"concordat attest verify " + s.url + " --allow virtual --pin pin.json --app ../../app\n" +
-			"mv pin.json ca_cert.pem",
-	} {
-		s.Exec(prepare)
-		for _, p := range programs {
-			l, ok := languageOf[p.name]
-			if !ok {
-				continue
-			}
-			source := l.findExample(page)
-			code := boilerplate.ReplaceAllString(source, "")
-			fixture.Equal(t, strings.Count(code, "\n") <= 5, true, "five lines", code)
-			fixture.Contains(t, s.runSource(t, p, source), "204 2.")
+	for _, p := range programs {
+		l, ok := languageOf[p.name]
+		if !ok {
+			continue
 		}
+		source := l.findExample(page)
+		code := boilerplate.ReplaceAllString(source, "")
+		fixture.Equal(t, strings.Count(code, "\n") <= 5, true, "five lines", code)
+		fixture.Contains(t, s.runSource(t, p, source), "204 2.")
 	}
 	s.Exec("stop dev")
 }

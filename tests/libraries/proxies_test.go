@@ -5,7 +5,6 @@ package libraries
 import (
 	"fmt"
 	"net"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -73,10 +72,6 @@ func (b *bank) behindProxies(t *testing.T, programs []*program) (proxied []*prog
 	nginx.URLs = []string{b.startProxy(t, &program{name: "nginx", dir: dir,
 		args: []string{"nginx", "-e", "stderr", "-p", dir, "-c", "config"},
 	}, nginxConfig, "server %[2]s max_fails=0; # %[1]s\n")}
-	// The callers behind HAProxy trust a pin, which must outlast the power cut.
-	haproxy.CA = filepath.Join(t.TempDir(), "pin.json")
-	b.orgs[0].Run("concordat attest verify " + b.config.URLs[0] + " --allow virtual --pin " +
-		haproxy.CA).Exits(0)
 	haproxy.URLs = []string{b.startProxy(t, &program{name: "haproxy", dir: t.TempDir(),
 		args: []string{"haproxy", "-db", "-f", "config"},
 	}, haproxyConfig, "\tserver %s %s\n")}

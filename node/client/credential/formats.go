@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"encoding/asn1"
 	"encoding/base64"
+	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -33,6 +34,9 @@ func decodeAnyFormat(b []byte) ([]*pem.Block, error) {
 	if err != nil {
 		return nil, fmt.Errorf("it is not DER, PKCS#7 or PKCS#12, and cannot be read as PEM: %w", err)
 	}
+	if isPin(text) {
+		return nil, errors.New("it is a pin, whose code would not be checked here: give it with --pin, or give ca_cert.pem instead")
+	}
 	blocks := decodePEM(text)
 	if len(blocks) == 0 {
 		blocks = decodeBareBase64(text)
@@ -41,6 +45,14 @@ func decodeAnyFormat(b []byte) ([]*pem.Block, error) {
 		return nil, explainMissingPEM(text)
 	}
 	return normalizeLabels(blocks)
+}
+
+// isPin recognises the file of `concordat attest verify --pin`, whose certificate decodePEM would
+// find.
+func isPin(text []byte) bool {
+	var members map[string]json.RawMessage
+	return json.Unmarshal(text, &members) == nil &&
+		members["service_certificate"] != nil && members["code"] != nil
 }
 
 // decodePEM reads each block of a text by itself, since joined files may differ in their form. A

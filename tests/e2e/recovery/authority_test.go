@@ -19,6 +19,7 @@ import (
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
 	"concordat/node/client"
+	"concordat/node/client/attested"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
@@ -117,11 +118,13 @@ func TestAuthorityOutlastsRecoveries(t *testing.T) {
 	verifyPinned := func(n *drill.Node) {
 		url := fixture.Must(n.URL())(t)
 		runExpecting(t, 0, "attest", "verify", url, "--allow=virtual", "--pin", pin)
-		c := fixture.Must(client.Connect([]string{url}, pin, client.Credential{}))(t)
+		p := fixture.Must(attested.ReadPin(pin, attested.Policy{Allow: []string{"virtual"}}))(t)
+		c := fixture.Must(client.Settings{Demand: p.CheckNode}.ConnectTrusting(
+			[]string{url}, p.Certificates(), client.Credential{}))(t)
 		defer c.Close()
 		fixture.Must(c.Read(t.Context(), "/node/commit"))(t)
 		newest := fetchNewestReceipt(t, s, n)
-		fixture.Must(client.Verify(newest, fixture.File(t, pin), client.Expect{}))(t)
+		fixture.Must(client.Verify(newest, p.Certificates(), client.Expect{}))(t)
 	}
 	verifyPinned(first)
 	s.KillAll()

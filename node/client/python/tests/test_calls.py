@@ -402,3 +402,17 @@ def test_profiles(serve: Any, ca: Path, tmp_path: Path, monkeypatch: pytest.Monk
         ask()
     monkeypatch.setenv("CONCORDAT_PROFILE", "bank")
     assert ask() == "stored"
+
+
+@pytest.mark.parametrize("start", ["", "\r\n ", "\ufeff"])
+def test_a_pin_is_refused(start: str, serve: Any, ca: Path, tmp_path: Path) -> None:
+    node, file = serve(OK), tmp_path / "pin.json"
+    members = {"service_certificate": ca.read_text(), "code": [{"measurement": "00"}]}
+    file.write_bytes((start + json.dumps(members)).encode())
+    for pin in file, file.read_bytes():
+        for connect in concordat.connect, concordat.connect_async:
+            with pytest.raises(ValueError, match="cannot check its code"):
+                connect(node.url, pin)
+        with pytest.raises(ValueError, match="cannot check its code"):
+            concordat.verify(b"{}", pin)
+    assert not node.seen

@@ -168,24 +168,19 @@ def test_each_certificate_of_a_file_is_tried(stranger: Path) -> None:
             verify(data, trusted + damaged)
 
 
-def test_demands_and_pins() -> None:
+def test_demands() -> None:
     data, trusted = VALID_PROOFS[0]["data"], VALID_PROOFS[0]["trusted"]
     receipt = decode_base64url(json.loads(data)["receipt_bytes"])
     verdict = verify(data, trusted)
     assert verdict.answer
     app, other = verdict.answer.app["digest"], 64 * "0"
-
-    def pin(**members: str) -> bytes:
-        return json.dumps({"service_certificate": trusted.decode(), **members}).encode()
-
-    assert verify(data, pin(app=app), app=app, transaction_id=verdict.transaction_id) == verdict
-    assert verify(receipt, pin()).answer is None
+    assert verify(data, trusted, app=app, transaction_id=verdict.transaction_id) == verdict
+    assert verify(receipt, trusted).answer is None
     mistakes: list[dict[str, Any]] = [
         *({"transaction_id": text} for text in ("", "9.9")),
         *({"app": text} for text in ("", other)),
         {"claims": b""},
-        {"trusted": pin(app=other), "app": app},
-        {"trusted": pin(app=app), "data": receipt},
+        {"app": app, "data": receipt},
     ]
     for mistake in mistakes:
         with pytest.raises(VerificationError):

@@ -37,7 +37,7 @@ export interface ConnectOptions extends ClientOptions {
 /**
  * Returns a client for a service. The first call opens a connection.
  *
- * @param ca the content of `ca_cert.pem`, of a pin, or until a recovery of `service_cert.pem`. It
+ * @param ca the content of `ca_cert.pem`, or until a recovery of `service_cert.pem`. It
  *   may be `null` beside a `secureContext`
  */
 export function connect(
@@ -120,7 +120,7 @@ function prepareTls(
 ): SecureContext {
   if (!cert !== !key) throw new TypeError("give both cert and key, or neither");
   if (ca == null && !own) throw new TypeError("give the certificate to trust, as in ca_cert.pem");
-  const trusted = ca == null ? [] : parseTrust(ca).certificates.map(encodePem);
+  const trusted = ca == null ? [] : parseTrust(ca).map(encodePem);
   if (!own) {
     return createSecureContext({
       ca: trusted,

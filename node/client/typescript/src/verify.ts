@@ -67,7 +67,7 @@ interface Parsed {
 /**
  * Verifies a proof, or a receipt in JSON or COSE, without the network.
  *
- * @param trusted the content of `ca_cert.pem`, `service_cert.pem` or a pin
+ * @param trusted the content of `ca_cert.pem` or `service_cert.pem`
  * @throws {VerificationError} for any file that is not valid, or is missing
  */
 export async function verify(
@@ -77,12 +77,11 @@ export async function verify(
 ): Promise<Verdict> {
   const known = ["transactionId", "claims", "app", "anchors", "require", "receipt"];
   checkOptions("verify", expected, known);
-  const { certificates, app = expected.app } = parseTrust(trusted);
+  const certificates = parseTrust(trusted);
   const anchors = parseAnchors(expected);
-  check(app === (expected.app ?? app), "the pin names another app than the expected one");
   check(file, "there is no proof or receipt");
   try {
-    const { verdict, receipt } = await parseFile(toBytes(file), { ...expected, app });
+    const { verdict, receipt } = await parseFile(toBytes(file), expected);
     await verifyUnderAny(receipt, certificates);
     const cosignatures = receipt instanceof JsonReceipt ? receipt.cosignatures : undefined;
     check(anchors || !cosignatures, "co-signatures would stay unchecked: pass anchors");

@@ -29,6 +29,17 @@ test("a write has the certificate, its body and a UUIDv7", async (t) => {
   assert.equal((socket as TLSSocket).getPeerCertificate().subject.CN, "user");
 });
 
+test("a pin is refused, since its code would stay unchecked", async (t) => {
+  const node = await mockNode(t, service, ok);
+  const pin = JSON.stringify({ service_certificate: service.cert, code: [{ measurement: "00" }] });
+  const refusal = { name: "TypeError", message: /cannot check its code/ };
+  for (const file of [pin, `\r\n ${pin}`, Buffer.from(`\ufeff${pin}`)]) {
+    assert.throws(() => connect(node.url, file), refusal);
+    await assert.rejects(verify("{}", file), refusal);
+  }
+  assert.equal(node.requests.length, 0);
+});
+
 test("a retry sends the same key, token and signature to the next node", async (t) => {
   const [a, b] = [await mockNode(t, service, hangUp), await mockNode(t, service, ok)];
   const key = createPrivateKey(user.key).export({ type: "sec1", format: "pem" });

@@ -157,17 +157,13 @@ for (const form of ["JSON", "COSE"]) {
     for (const length of receipt.keys()) await refuses(receipt.subarray(0, length), authority);
   });
 
-  test(`${form}: expectations and pins`, async () => {
+  test(`${form}: expectations`, async () => {
     const app = proofs.app_digest;
-    const pin = (app?: string) => JSON.stringify({ service_certificate: authority, app });
-    const { transactionId } = await verify(file, pin(app));
-    await verify(file, pin(), { app, transactionId });
-    for (const expected of [{ app: "" }, { transactionId: "9.9" }, { claims: "" }]) {
-      await refuses(file, authority, expected);
-    }
-    await refuses(file, pin("other"));
-    await refuses(file, pin(app), { app: "other" });
-    await refuses(receipt, pin(app));
+    const { transactionId } = await verify(file, authority, { app });
+    await verify(file, authority, { app, transactionId });
+    const mistakes = [{ app: "" }, { app: "other" }, { transactionId: "9.9" }, { claims: "" }];
+    for (const expected of mistakes) await refuses(file, authority, expected);
+    await refuses(receipt, authority, { app });
   });
 }
 

@@ -2,7 +2,6 @@
 
 import codecs
 import hashlib
-import json
 import os
 import re
 from contextlib import suppress
@@ -55,17 +54,16 @@ def load(source: PEM) -> list[x509.Certificate]:
     raise ValueError("a certificate is damaged, or not in PEM: pass a file like ca_cert.pem")
 
 
-def load_trust(source: PEM) -> tuple[list[x509.Certificate], str | None]:
-    """Read certificates, or the pin of `attest verify` with the digest of its app."""
+def load_trust(source: PEM) -> list[x509.Certificate]:
+    """Read the certificates to trust. Refuse a pin, since its code would stay unchecked."""
     data = read_pem(source).removeprefix(codecs.BOM_UTF8)
-    if not data.lstrip().startswith(b"{"):
-        return load(data), None
-    match json.loads(data):
-        case {"service_certificate": str(pem), "app": str(app)}:
-            return load(pem.encode()), app
-        case {"service_certificate": str(pem), **rest} if "app" not in rest:
-            return load(pem.encode()), None
-    raise ValueError("the pin is malformed: write it with `concordat attest verify --pin`")
+    if data.lstrip().startswith(b"{"):
+        raise ValueError(
+            "this is a pin, and the library cannot check its code: use `concordat proxy --pin` or"
+            " `concordat receipt verify --pin`, or pass ca_cert.pem to trust any code that members"
+            " admit"
+        )
+    return load(data)
 
 
 def public_key(cert: x509.Certificate) -> ec.EllipticCurvePublicKey:

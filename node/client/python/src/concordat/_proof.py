@@ -97,13 +97,13 @@ def verify(
     require: Collection[str] | None = None,
     receipt: bytes | None = None,
 ) -> Verdict:
-    """Verify a proof or receipt offline, under `ca_cert.pem`, `service_cert.pem` or a pin.
+    """Verify a proof or receipt offline, under `ca_cert.pem` or `service_cert.pem`.
 
     The keywords demand a transaction, the claims that the app set, and the digest of an app that
     members voted for. `anchors` demand co-signatures: those in `require`, by default a majority's.
     `receipt` takes the place of a proof's own. Any fault of `data` raises `VerificationError`.
     """
-    certs, pinned_app = certificates.load_trust(trusted)
+    certs = certificates.load_trust(trusted)
     if anchors is None and require is not None:
         raise ValueError("co-signatures are verified against anchors: pass their file")
     demands = ["majority"] if require is None else require
@@ -111,7 +111,7 @@ def verify(
     with _refusing():
         verdict, signed = _parse(data, claims, receipt)
     _verify_signatures(signed, certs, known)
-    _check_demands(verdict, transaction_id, [app, pinned_app])
+    _check_demands(verdict, transaction_id, app)
     return verdict
 
 
@@ -156,14 +156,13 @@ def _verify_signatures(
         anchors.verify(receipt.cosignatures, receipt.inclusion)
 
 
-def _check_demands(verdict: Verdict, transaction_id: str | None, apps: list[str | None]) -> None:
+def _check_demands(verdict: Verdict, transaction_id: str | None, app: str | None) -> None:
     is_demanded = transaction_id in (None, verdict.transaction_id)
     require(is_demanded, f"the file is about transaction {verdict.transaction_id}")
     subject = verdict.answer or verdict.event
     proven = subject.app if subject else {}
     voted = proven.get("digest") if proven.get("kind") == "voted" else None
-    for demanded in apps:
-        require(demanded in (None, voted), "the file does not prove an answer of this app")
+    require(app in (None, voted), "the file does not prove an answer of this app")
 
 
 def _parse(data: bytes, claims: bytes | None, other: bytes | None) -> tuple[Verdict, Receipt]:

@@ -138,7 +138,7 @@ def _prepare_tls(
             "load the client certificate into the ssl_context, and give no Certificate"
         )
     if ca is not None:
-        for cert in certificates.load_trust(ca)[0]:
+        for cert in certificates.load_trust(ca):
             tls.load_verify_locations(cadata=cert.public_bytes(Encoding.DER))
     return tls
 
