@@ -216,7 +216,8 @@ func (s *server) checkConfined(unit, user string) {
 func (c *consortium) runProxy() {
 	const unit = "concordat-proxy@payments"
 	c.alice.run("concordat attest verify https://127.0.0.1:8000 --pin service.pin.json --allow virtual")
-	c.alice.run(strings.ReplaceAll(blocksOf(c.t, "PROXY.md", "## Run under systemd")[0].Script, "user0", "dave"))
+	c.alice.run(strings.NewReplacer("user0", "dave", "www-data", "root").
+		Replace(blocksOf(c.t, "PROXY.md", "## Run under systemd")[0].Script))
 	c.alice.await(`exec 3<>/dev/tcp/127.0.0.1/8300
 		printf 'PUT /app/notes/3 HTTP/1.0\r\nhost: localhost\r\ncontent-length: 12\r\n\r\n{"text":"a"}' >&3
 		grep 'X-Concordat-Verified: proof' <&3`)
@@ -224,7 +225,7 @@ func (c *consortium) runProxy() {
 	c.alice.checkConfined(unit, "concordat-proxy")
 
 	const socket = "/run/concordat-proxy/payments/proxy.sock"
-	c.alice.run("sed -i 's|$| --listen unix:" + socket + " --listen-group|' /etc/concordat/payments.proxy; systemctl restart " + unit)
+	c.alice.run("sed -i 's|--listen-users root|--listen unix:" + socket + " --listen-group|' /etc/concordat/payments.proxy; systemctl restart " + unit)
 	c.alice.await("runuser -u nobody -g concordat-proxy -- test -w " + socket)
 	c.alice.run("runuser -u nobody -- test ! -w " + socket)
 	c.alice.refuse("runuser -u nobody -g concordat-proxy -- ls /var/lib/concordat-proxy/payments", "Permission denied")

@@ -10,12 +10,14 @@ import (
 	"concordat/node/host/config"
 	"concordat/node/tools/develop/dev"
 	"concordat/node/tools/develop/sandbox"
+	"concordat/node/tools/shared/localuser"
 )
 
 const (
 	defaultTestIssuer = "https://issuer.example"
 	// issuerPortOffset keeps the issuers of sandboxes with different ports apart.
 	issuerPortOffset = 100
+	issuerUsersFlag  = "test-issuer-users"
 )
 
 // addWebFlags declares the flags with which a web page is developed against the sandbox.
@@ -27,6 +29,8 @@ func (f *devFlags) addWebFlags(flags *pflag.FlagSet) {
 	flags.Lookup("test-issuer").NoOptDefVal = defaultTestIssuer
 	flags.IntVar(&f.web.IssuerPort, "test-issuer-port", 0,
 		"port of that issuer (default: 100 above --http-port, or the system's choice with it)")
+	flags.StringSliceVar(&f.web.IssuerUsers, issuerUsersFlag, nil,
+		"beside your user, give tokens to these, by name or number and separated by commas; any admits all")
 }
 
 // resumeWeb takes the flags that are left out from the workspace's record.
@@ -39,6 +43,9 @@ func (f *devFlags) resumeWeb(flags *pflag.FlagSet, recorded sandbox.Web) {
 	}
 	if !flags.Changed("test-issuer-port") {
 		f.web.IssuerPort = recorded.IssuerPort
+	}
+	if !flags.Changed(issuerUsersFlag) {
+		f.web.IssuerUsers = recorded.IssuerUsers
 	}
 }
 
@@ -56,6 +63,9 @@ func (f *devFlags) validateWeb() error {
 	}
 	if port := f.issuerPort(); port < 0 || port > math.MaxUint16 {
 		return usage("--test-issuer-port %d: want 1 to %d", port, math.MaxUint16)
+	}
+	if _, err := localuser.Parse(issuerUsersFlag, f.web.IssuerUsers); err != nil {
+		return usage("%w", err)
 	}
 	return nil
 }
@@ -77,6 +87,9 @@ func (f *devFlags) startTestIssuer(ctx context.Context, s *sandbox.Sandbox) (str
 		return "", err
 	}
 	issuer := &dev.TokenIssuer{Name: f.web.Issuer, Key: key, Origins: f.web.Origins}
+	if issuer.Users, err = localuser.Parse(issuerUsersFlag, f.web.IssuerUsers); err != nil {
+		return "", err
+	}
 	keySet, err := issuer.KeySet()
 	if err != nil {
 		return "", err

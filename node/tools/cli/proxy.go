@@ -15,12 +15,14 @@ import (
 	"concordat/node/host/docref"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/proxy"
+	"concordat/node/tools/shared/localuser"
 )
 
 type proxyFlags struct {
 	callerFlags
 	listener proxy.Listener
 	config   proxy.Config
+	users    []string
 	metrics  string
 }
 
@@ -34,9 +36,9 @@ func (a *app) proxyCmd() *cobra.Command {
 			"twice, and verifies the proof before it answers. With --pin it first verifies which code each node runs.\n\n" +
 			"The header x-concordat-outcome of each response says committed, refused, not-run or unknown. An unknown outcome has\n" +
 			"the status 424: repeat such a request only with the Idempotency-Key of that response.\n\n" +
-			"Whoever reaches the proxy calls as its caller. So it listens on loopback or a Unix socket, and elsewhere only with TLS\n" +
-			"and client certificates. It reads certificates, keys and the pin again when their files change.\n" +
-			"For more, see " + docref.Cite("PROXY.md") + ".",
+			"A program that the proxy admits calls as its caller. So on loopback it admits only your user and those of --listen-users,\n" +
+			"and elsewhere it needs a Unix socket, or TLS and client certificates. It reads certificates, keys and the pin\n" +
+			"again when their files change. For more, see " + docref.Cite("PROXY.md") + ".",
 		Example: "  concordat proxy --as user0\n" +
 			"  concordat proxy --url https://a.example:8000 --pin service.pin.json --cert user_cert.pem --key user_privk.pem --proofs proofs",
 		Args: exactArgs(0, "no arguments"),
@@ -64,6 +66,8 @@ func (a *app) proxyCmd() *cobra.Command {
 func (f *proxyFlags) addListenerFlags(c *cobra.Command) {
 	c.Flags().StringVar(&f.listener.Address, "listen", "127.0.0.1:8300",
 		"HOST:PORT, or unix:PATH for a socket that only your user can open")
+	c.Flags().StringSliceVar(&f.users, localuser.Flag, nil,
+		"on loopback, also admit these users, by name or number and separated by commas; any admits all")
 	c.Flags().BoolVar(&f.listener.AdmitsGroup, "listen-group", false,
 		"let your group open the Unix socket too")
 	c.Flags().StringVar(&f.listener.CertFile, "listen-cert", "",
@@ -110,6 +114,10 @@ func (f *proxyFlags) completeConfig(ctx context.Context) (c proxy.Config, err er
 	if c.Timeout <= 0 || c.MaxRequests <= 0 || c.MaxBodyBytes <= 0 {
 		return c, usage("--timeout, --max-requests and --max-body must be more than 0")
 	}
+	if c.Users, err = localuser.Parse(localuser.Flag, f.users); err != nil {
+		return c, cmdutil.UsageError(err)
+	}
+	f.listener.Users = c.Users
 	if err := f.listener.Validate(); err != nil {
 		return c, cmdutil.UsageError(err)
 	}

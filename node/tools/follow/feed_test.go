@@ -25,6 +25,7 @@ import (
 	"concordat/node/tools/follow/macstore"
 	"concordat/node/tools/follow/verified"
 	"concordat/node/tools/follow/webhook"
+	"concordat/node/tools/shared/localuser"
 	"concordat/tests/fixture"
 )
 
@@ -178,7 +179,7 @@ func TestEvents(t *testing.T) {
 	f, l := openFollower(t, r.options(t, node)), fixture.Must(Listen("127.0.0.1:0"))(t)
 	runInBackground(t, f.Run)
 	runInBackground(t, func(ctx context.Context) error {
-		return Serve(ctx, l, f.Feeds().Routes([]byte("token")))
+		return Serve(ctx, l, f.Feeds().Routes([]byte("token"), localuser.Set{}))
 	})
 	fixture.Must(f.Wait(t.Context(), 0))(t)
 	get := func(query, name, value string) *http.Response {
@@ -200,6 +201,9 @@ func TestEvents(t *testing.T) {
 	} {
 		fixture.Equal(t, get(c[0], c[1], c[2]).StatusCode, want, c)
 	}
+	unknown := httptest.NewRecorder()
+	f.Feeds().Routes(nil, localuser.Set{}).ServeHTTP(unknown, httptest.NewRequest("GET", "/feed", nil))
+	fixture.Equal(t, unknown.Code, 403, "without a token, only a known user is admitted")
 	later := bufio.NewReader(get("?after=7.9", "A", "b").Body)
 	events := bufio.NewReader(get("?after=2.2", "Last-Event-ID", "2.1").Body)
 	node.upTo(len(r.signs))

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/net/netutil"
 
+	"concordat/node/tools/shared/localuser"
 	"concordat/node/tools/shared/webui"
 )
 
@@ -70,7 +71,8 @@ func serve(ctx context.Context, l net.Listener, handler http.Handler) error {
 	s := &http.Server{
 		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 64 << 10,
 		BaseContext: func(net.Listener) context.Context { return ctx }, Handler: handler,
-		ErrorLog: log.New(io.Discard, "", 0), // or each stranger's handshake would add a line
+		ConnContext: localuser.Identify,
+		ErrorLog:    log.New(io.Discard, "", 0), // or each stranger's handshake would add a line
 	}
 	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
 	if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {

@@ -24,7 +24,13 @@ var methods = []string{
 var browserHeaders = []string{"Origin", "Sec-Fetch-Site", "Sec-Fetch-Dest"}
 
 // checkRequest returns the refusal of a request, or nil.
-func checkRequest(r *http.Request, maxBodyBytes int) *response {
+func checkRequest(r *http.Request, c *Config) *response {
+	// A Unix socket admits by its mode, and TLS by certificates.
+	if _, isTCP := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr); isTCP && r.TLS == nil {
+		if err := c.Users.Check(r); err != nil {
+			return notRun(http.StatusForbidden, codeOtherUser, "The proxy refuses this caller, since %v.", err)
+		}
+	}
 	switch {
 	case mayComeFromPage(r):
 		return notRun(http.StatusForbidden, codeWebPage,
@@ -37,8 +43,8 @@ func checkRequest(r *http.Request, maxBodyBytes int) *response {
 	case countHeadBytes(r) > maxHeadBytes:
 		return notRun(http.StatusRequestHeaderFieldsTooLarge, codeTooLarge,
 			"Path and headers have more than %d bytes: move the data into the body.", maxHeadBytes)
-	case r.ContentLength > int64(maxBodyBytes):
-		return bodyTooLarge(maxBodyBytes)
+	case r.ContentLength > int64(c.MaxBodyBytes):
+		return bodyTooLarge(c.MaxBodyBytes)
 	}
 	if mistake := findMistake(r); mistake != "" {
 		return notRun(http.StatusBadRequest, codeBadRequest, "%s", mistake)

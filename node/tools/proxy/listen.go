@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"concordat/node/client/credential"
+	"concordat/node/tools/shared/localuser"
 )
 
 // unixPrefix begins the address of a Unix socket.
@@ -25,6 +26,8 @@ type Listener struct {
 	Address string
 	// AdmitsGroup opens a Unix socket to its group.
 	AdmitsGroup bool
+	// Users are those of Config.
+	Users localuser.Set
 	// With these files the proxy serves TLS, to the programs whose certificates lead to one in
 	// ClientsFile. It reads them again when they change.
 	CertFile, KeyFile, ClientsFile string
@@ -46,6 +49,8 @@ func (l *Listener) Validate() error {
 		return errors.New("--listen: name the file of the socket, as in unix:proxy.sock")
 	case !isUnix && l.AdmitsGroup:
 		return errors.New("--listen-group needs --listen unix:PATH")
+	case (isUnix || l.usesTLS()) && l.Users.HasOthers():
+		return errors.New("--listen-users is for loopback without TLS: a socket admits by --listen-group, and TLS by --listen-clients")
 	case isUnix:
 		return nil
 	}
@@ -92,6 +97,10 @@ func (l *Listener) openTCP() (net.Listener, string, error) {
 		return listener, "https://" + listener.Addr().String(), nil
 	case !namesLoopback(listener.Addr().String()): // localhost may resolve to anything
 		return nil, "", errors.Join(errExposed, listener.Close())
+	}
+	if err := l.Users.CheckListener(listener); err != nil {
+		_ = listener.Close() // it has served nothing
+		return nil, "", fmt.Errorf("%w; or admit fewer with --listen unix:PATH or --listen-clients", err)
 	}
 	return listener, "http://" + listener.Addr().String(), nil
 }

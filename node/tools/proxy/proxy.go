@@ -18,6 +18,7 @@ import (
 
 	"concordat/node/client"
 	"concordat/node/client/attested"
+	"concordat/node/tools/shared/localuser"
 )
 
 // Defaults of Config.
@@ -41,6 +42,8 @@ type Config struct {
 	// Policy says which evidence counts for the pin.
 	Policy attested.Policy
 	Caller client.Credential
+	// Users may call on loopback without TLS.
+	Users localuser.Set
 	// ProofDir is the folder for proofs, "" to store none.
 	ProofDir string
 
@@ -90,7 +93,7 @@ func New(c Config) (p *Proxy, err error) {
 // ServeHTTP implements http.Handler.
 func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	setDeadlines(w, time.Now().Add(transferTimeout))
-	if refusal := checkRequest(r, p.config.MaxBodyBytes); refusal != nil {
+	if refusal := checkRequest(r, &p.config); refusal != nil {
 		p.refuseUnread(w, r, refusal)
 		return
 	}

@@ -45,6 +45,7 @@ const (
 const (
 	codeBadRequest      = "InvalidInput"
 	codeWebPage         = "RequestFromWebPage"
+	codeOtherUser       = "UserNotAdmitted"
 	codeTooLarge        = "RequestTooLarge"
 	codeTooManyRequests = "TooManyOpenRequests"
 	codeUnavailable     = "ServiceUnavailable"

@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"concordat/node/tools/shared/localuser"
 )
 
 const (
@@ -62,7 +64,7 @@ func (p *Proxy) Serve(ctx context.Context, requests, status net.Listener) error 
 func newServer(ctx context.Context, handler http.Handler) *http.Server {
 	return &http.Server{
 		Handler: handler, BaseContext: func(net.Listener) context.Context { return ctx },
-		ReadHeaderTimeout: headTimeout, IdleTimeout: idleTimeout,
+		ConnContext: localuser.Identify, ReadHeaderTimeout: headTimeout, IdleTimeout: idleTimeout,
 		// checkRequest refuses a smaller head, and names the outcome.
 		MaxHeaderBytes: 4 * maxHeadBytes, DisableGeneralOptionsHandler: true,
 		ErrorLog: log.New(io.Discard, "", 0), // or each stranger's handshake would add a line

@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"concordat/node/tools/shared/localuser"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )
@@ -136,6 +137,20 @@ func TestOnlyLoopbackNeedsNoTLS(t *testing.T) {
 	}
 	fixture.Fails(t, (&Listener{Address: ":1", CertFile: "a", KeyFile: "b"}).Validate(), "each other")
 	fixture.Fails(t, (&Listener{Address: "[::1]:1", AdmitsGroup: true}).Validate(), "unix:PATH")
+	others := fixture.Must(localuser.Parse(localuser.Flag, []string{"7"}))(t)
+	fixture.Fails(t, (&Listener{Address: "unix:a", Users: others}).Validate(), "is for loopback")
+}
+
+func TestACallerWhoseUserIsNotAdmittedGetsNothing(t *testing.T) {
+	w := newWorld(t)
+	w.answer = func(*http.Request, string) attempt {
+		t.Error("a node got the request")
+		return w.committed()
+	}
+	overTCP := context.WithValue(w.context(), http.LocalAddrContextKey, &net.TCPAddr{})
+	for _, path := range []string{"/app/x", "/_proxy/proofs/2.7", "/_proxy/metrics"} {
+		expect(t, w.sendIn(overTCP, "GET", path, ""), 403, "not-run", codeOtherUser, "--listen-users")
+	}
 }
 
 func TestASocketIsPrivateAndReplacesOnlyADeadOne(t *testing.T) {

@@ -53,6 +53,8 @@ func TestAWebPageCallsTheSandboxWithATestToken(t *testing.T) {
 
 	status, _ := fetchToken(t, url+"?sub=alice", "http://other.example")
 	fixture.Equal(t, status, http.StatusForbidden)
+	service.Send(t, service.OtherUsersClient(t), "GET", url+"?sub=alice", nil, "").
+		Must(http.StatusForbidden).Contains("--test-issuer-users")
 	for _, query := range []string{"", "?sub=alice&exp=soon"} {
 		status, _ = fetchToken(t, url+query, pageOrigin)
 		fixture.Equal(t, status, http.StatusBadRequest, query)

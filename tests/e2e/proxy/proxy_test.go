@@ -92,7 +92,10 @@ var listening = regexp.MustCompile(`Proxy listening at (\S+)\n`)
 
 func (u *user) startProxy(flags string) *proxy { return u.start("proxy --as user0 " + flags) }
 
-func (u *user) start(line string) *proxy {
+func (u *user) start(line string) *proxy { return u.startAt(line, listening) }
+
+// startAt starts a server, and waits until its output has the URL.
+func (u *user) startAt(line string, listening *regexp.Regexp) *proxy {
 	p := &proxy{t: u.t, cmd: u.command(line + " --listen 127.0.0.1:0")}
 	p.cmd.Stdout, p.cmd.Stderr = &p.log, &p.log
 	fixture.Check(u.t, p.cmd.Start())
@@ -214,7 +217,11 @@ func TestFlagsThatWouldBeUnsafeOrIgnored(t *testing.T) {
 		"proxy --listen 0.0.0.0:0": "needs --listen-cert", "proxy --allow virtual": "need --pin",
 		"call /app/x --allow virtual": "need --pin", "proxy --pin=": "--pin is empty",
 		"proxy --cert a.pem": "need each other", "proxy --max-requests 0": "more than 0",
-		"proxy --pin a.json --allow everything": "see --help",
+		"proxy --pin a.json --allow everything":      "see --help",
+		"proxy --listen-users no-such-user":          "is no user",
+		"proxy --listen unix:a --listen-users any":   "is for loopback",
+		"backup serve . --listen-users no-such-user": "is no user",
+		"up --listen-users any":                      "needs --listen",
 	} {
 		fixture.Contains(t, u.run(2, flags), want)
 	}

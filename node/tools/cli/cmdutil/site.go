@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -15,12 +16,17 @@ import (
 	"concordat/node/host/run"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/operate/supervise"
+	"concordat/node/tools/shared/localuser"
 )
+
+// FeedUsersUsage is the help of the flag that names who may read a follower's feed.
+const FeedUsersUsage = "beside your user, let these read the feed at --listen, by name or number and separated by commas; any admits all"
 
 // AddSiteFlags declares the flags that OpenSite reads.
 func AddSiteFlags(c *cobra.Command) {
 	c.Flags().String("listen", "",
 		"serve the follower's metrics and feed at this address on loopback, as in 127.0.0.1:8500")
+	c.Flags().StringSlice(localuser.Flag, nil, FeedUsersUsage)
 }
 
 // ValidateSiteFlags is the part of OpenSite that needs no folder.
@@ -36,6 +42,15 @@ func followerFlags(c *cobra.Command) (flags []string, err error) {
 			return nil, Usagef("--listen: %w", err)
 		}
 		flags = append(flags, "--listen", address)
+	}
+	if names, _ := c.Flags().GetStringSlice(localuser.Flag); len(names) > 0 {
+		if len(flags) == 0 {
+			return nil, Usagef("--listen-users needs --listen")
+		}
+		if _, err := localuser.Parse(localuser.Flag, names); err != nil {
+			return nil, UsageError(err)
+		}
+		flags = append(flags, "--"+localuser.Flag, strings.Join(names, ","))
 	}
 	if file, _ := c.Flags().GetString("passphrase-file"); file != "" {
 		if file, err = filepath.Abs(file); err != nil {

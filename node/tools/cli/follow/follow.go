@@ -38,6 +38,7 @@ import (
 	"concordat/node/tools/follow/memdir"
 	"concordat/node/tools/follow/webhook"
 	"concordat/node/tools/govern/founding"
+	"concordat/node/tools/shared/localuser"
 )
 
 // followerGarbage is how many bytes of the heap may be garbage. A follower is meant for a small
@@ -56,6 +57,8 @@ type followFlags struct {
 	filter            feed.Filter
 	after, feed       string
 	listen, tokenFile string
+	userNames         []string
+	users             localuser.Set // of userNames
 	metrics           string
 	hooks             []string
 	hookSecret        string
@@ -96,10 +99,8 @@ func Command(base *cmdutil.App) *cobra.Command {
 		Args: cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error {
 			a.DetachLog()
-			if f.listen != "" { // before the founding, which may take days
-				if err := follow.ValidateListenAddress(f.listen); err != nil {
-					return fmt.Errorf("--listen: %w", err)
-				}
+			if err := f.parseListenFlags(); err != nil { // before the founding, which may take days
+				return err
 			}
 			args, err := a.sourcesOfProfile(c, &f, args)
 			if err != nil {
@@ -161,8 +162,26 @@ func (f *followFlags) addFlags(c *cobra.Command) {
 		"largest body of a request to a webhook, unless it is one line; 1 sends each line alone")
 	flags.StringVar(&f.listen, "listen", "",
 		"serve the feed at this address on loopback, as in 127.0.0.1:8500")
+	flags.StringSliceVar(&f.userNames, localuser.Flag, nil, cmdutil.FeedUsersUsage)
 	flags.StringVar(&f.tokenFile, "listen-token", "",
-		"file with a token that consumers at --listen must show; needed with --recovery-key")
+		"file with a token that admits consumers at --listen, in place of their user; needed with --recovery-key")
+}
+
+// parseListenFlags checks where the feed is served, and to whom.
+func (f *followFlags) parseListenFlags() (err error) {
+	if len(f.userNames) > 0 && (f.listen == "" || f.tokenFile != "") {
+		return cmdutil.Usagef("--listen-users needs --listen, and excludes --listen-token")
+	}
+	if f.users, err = localuser.Parse(localuser.Flag, f.userNames); err != nil {
+		return cmdutil.UsageError(err)
+	}
+	if f.listen == "" {
+		return nil
+	}
+	if err := follow.ValidateListenAddress(f.listen); err != nil {
+		return fmt.Errorf("--listen: %w", err)
+	}
+	return nil
 }
 
 // maxUnsignedMiB bounds --max-unsigned, so that the bytes fit an int everywhere.
@@ -180,7 +199,7 @@ func (f *followFlags) validate() error {
 	case f.listen != "" && f.once:
 		return cmdutil.Usagef("--listen excludes --once")
 	case f.listen != "" && len(f.recoveryKeys) > 0 && f.tokenFile == "":
-		return cmdutil.Usagef("--listen with --recovery-key needs --listen-token FILE: otherwise every user of this machine could read private rows")
+		return cmdutil.Usagef("--listen with --recovery-key needs --listen-token FILE, since the feed then has private rows")
 	}
 	if err := f.filter.Validate(); err != nil {
 		return cmdutil.Usagef("--kind: %w", err)
@@ -422,7 +441,7 @@ func (a app) runFollow(ctx context.Context, f *followFlags, files credential.Rea
 		defer l.Close()
 		tasks = append(tasks, func(ctx context.Context, follower *follow.Follower) error {
 			o.Log.Info("serving the feed", "url", "http://"+l.Addr().String()+"/feed")
-			return follow.Serve(ctx, l, watcher.Handle(follower.Feeds().Routes(token)))
+			return follow.Serve(ctx, l, watcher.Handle(follower.Feeds().Routes(token, f.users)))
 		})
 	}
 	scripts := replay.New()

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"concordat/ledger/keys"
+	"concordat/node/tools/shared/localuser"
 	"concordat/node/tools/shared/webui"
 )
 
@@ -26,12 +27,13 @@ const (
 	issuerHeaderTimeout = 10 * time.Second
 )
 
-// TokenIssuer signs a bearer token for any subject that a program on this machine asks for.
+// TokenIssuer signs a bearer token for any subject that a program of its users asks for.
 type TokenIssuer struct {
 	Name    string           // the claim iss
 	Key     *keys.PrivateKey // on P-256
 	KeyID   string           // optional; it needs no escapes in JSON
 	Origins []string         // of the web pages that may read tokens; "*" is any
+	Users   localuser.Set
 }
 
 // KeySet returns the issuer's public key, as set_jwt_issuer takes it.
@@ -56,7 +58,10 @@ func (i *TokenIssuer) Serve(ctx context.Context, port int) (string, error) {
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /token", i.handleToken)
-	server := &http.Server{Handler: webui.Guard(mux), ReadHeaderTimeout: issuerHeaderTimeout}
+	server := &http.Server{
+		Handler: i.Users.Guard(webui.Guard(mux), nil), ConnContext: localuser.Identify,
+		ReadHeaderTimeout: issuerHeaderTimeout,
+	}
 	context.AfterFunc(ctx, func() { _ = server.Close() })
 	go func() { _ = server.Serve(listener) }() // ends with the context
 	return fmt.Sprintf("http://%s/token", listener.Addr()), nil

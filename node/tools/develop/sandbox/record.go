@@ -49,6 +49,8 @@ type Web struct {
 	Origins    []string `json:"origins,omitempty"` // of the pages that may call the nodes
 	Issuer     string   `json:"issuer,omitempty"`  // the name of the test issuer, "" for none
 	IssuerPort int      `json:"issuer_port,omitempty"`
+	// IssuerUsers get tokens beside the user who runs the sandbox.
+	IssuerUsers []string `json:"issuer_users,omitempty"`
 }
 
 // ReadRecord returns the record of a workspace, or says that it has no service.

@@ -16,6 +16,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/base/retry"
 	"concordat/node/tools/follow/verified"
+	"concordat/node/tools/shared/localuser"
 )
 
 const (
@@ -28,11 +29,15 @@ const (
 )
 
 // Routes returns the route GET /feed, with the feed as Server-Sent Events. If token is not empty,
-// consumers must show it as a bearer token.
-func (f *Outlet) Routes(token []byte) *http.ServeMux {
+// consumers must show it as a bearer token. Otherwise they must be among the users.
+func (f *Outlet) Routes(token []byte, users localuser.Set) *http.ServeMux {
 	mux := http.NewServeMux()
 	slots := make(chan struct{}, maxEventConsumers)
 	mux.HandleFunc("GET /feed", func(w http.ResponseWriter, r *http.Request) {
+		if err := users.Check(r); err != nil && len(token) == 0 {
+			http.Error(w, err.Error(), http.StatusForbidden)
+			return
+		}
 		if len(token) > 0 && subtle.ConstantTimeCompare(bearerToken(r), token) != 1 {
 			w.Header().Set("WWW-Authenticate", "Bearer")
 			http.Error(w, "send the token as Authorization: Bearer TOKEN", http.StatusUnauthorized)
