@@ -300,6 +300,9 @@ const recordInterval = 10 * time.Second
 
 // recordOnLedger sends a root to the ledger, if the members' rule allows one now.
 func (k *rootWriter) recordOnLedger(ctx context.Context, root *witness.Root) {
+	if k.opts.LoadVotingKey != nil && !k.hasCaughtUp() { // members may have removed the rule since
+		return
+	}
 	due := false
 	k.follower.State(func(tx *kv.Tx) {
 		next, ruled, _ := tables.NextRoot(tx, root.Member) // an error is no rule
@@ -327,13 +330,14 @@ func (k *rootWriter) signAsMember(ctx context.Context, root *witness.Root) (*wit
 	if root.Follower == "" {
 		return root, nil
 	}
-	if !k.opts.Member.Signs() {
+	voter, err := k.loadVoter()
+	if err != nil {
 		k.recordedAt = time.Now().Add(time.Hour) // the log need not say it more often
-		return nil, errors.New("that takes the member's voting key")
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, signTimeout)
 	defer cancel()
-	seal, err := k.opts.Member.Seal(ctx, cose.TypeRoot, root.Statement().Marshal())
+	seal, err := voter.Seal(ctx, cose.TypeRoot, root.Statement().Marshal())
 	if err != nil {
 		return nil, err
 	}

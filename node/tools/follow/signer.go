@@ -54,16 +54,41 @@ func (w *Watcher) chooseSigner() (*signer, error) {
 	if m == nil {
 		return nil, nil
 	}
+	mayLoad := w.opts.LoadVotingKey != nil && w.hasCaughtUp() // before the state is read
 	own, why := w.loadOwnKey()
 	switch {
 	case own != nil:
 		return own, nil
-	case m.Signs():
-		return &signer{key: m}, nil
+	case m.Signs() || mayLoad:
+		if voter, err := w.loadVoter(); err == nil {
+			return &signer{key: voter}, nil
+		}
 	case !w.opts.VotingKeyIsAbsent && !w.opts.KeyFile.Exists():
 		return nil, nil
 	}
 	return nil, fmt.Errorf("the follower can neither check in nor approve a recovery without the member's voting key: %w", why)
+}
+
+// loadVoter returns the member with its voting key or its signer.
+func (w *Watcher) loadVoter() (*client.Member, error) {
+	switch {
+	case w.opts.Member.Signs():
+		return w.opts.Member, nil
+	case w.opts.LoadVotingKey != nil:
+		return w.opts.LoadVotingKey()
+	}
+	return nil, errors.New("that takes the member's voting key")
+}
+
+// hasCaughtUp reports whether the copy has reached what its sources first claimed. Until then its
+// state is history, in which the follower may have had no key yet.
+func (w *Watcher) hasCaughtUp() bool {
+	p := w.follower.Progress()
+	if p.Head.IsZero() {
+		return false
+	}
+	w.firstTarget.CompareAndSwap(0, p.Target.Seqno)
+	return p.Head.Seqno >= w.firstTarget.Load()
 }
 
 func (w *Watcher) loadOwnKey() (*signer, error) {

@@ -32,7 +32,10 @@ type WatchOptions struct {
 	// VotingKeyIsAbsent: the member's key was taken off this machine. A follower that has no key of
 	// its own then raises an alert.
 	VotingKeyIsAbsent bool
-	Registry          memdir.Registry
+	// LoadVotingKey, unless nil, returns Member with its key. It is called only if the ledger shows
+	// that the follower's own key does not count, or that members record their roots.
+	LoadVotingKey func() (*client.Member, error)
+	Registry      memdir.Registry
 	// Operator is the id of the organisation's operator, or "". Its nodes' code raises no alert.
 	Operator string
 	// AuthorityFile, unless "", gets the new certificate when members replace the authority in it.
@@ -71,6 +74,7 @@ type Watcher struct {
 	lastKeyring  atomic.Pointer[keyringResult]  // written by keyringKeeper
 	status       atomic.Pointer[memdir.Status]  // written by statusReporter
 	ownKey       atomic.Pointer[signer]         // as last read from KeyFile
+	firstTarget  atomic.Uint64                  // see hasCaughtUp
 }
 
 // NewWatcher reads the memory in a follower's folder. It refuses one that is damaged, because a new

@@ -29,6 +29,9 @@ func (a *App) CompleteFounding(ctx context.Context, files credential.Reader,
 	if err != nil {
 		return nil, err
 	}
+	if f.IsComplete() {
+		return f.Profile, nil
+	}
 	inv, err := f.ReadInvitation()
 	if err != nil {
 		return nil, err

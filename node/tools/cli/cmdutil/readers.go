@@ -63,6 +63,14 @@ func (a *App) WithUnlockedKeys(ctx context.Context, c *cobra.Command) context.Co
 	return client.WithReaders(ctx, r.each)
 }
 
+// WithoutVotingKey is WithReaderKeys for a process that a node must not be able to make read the
+// voting key, by refusing all others.
+func (a *App) WithoutVotingKey(c *cobra.Command) context.Context {
+	r := a.newReaderKeys(c, func() *profile.Profile { return ActiveProfile(c) })
+	r.named, r.member = sync.OnceValue(r.loadNamed), func() *tls.Certificate { return nil }
+	return client.WithReaders(c.Context(), r.each)
+}
+
 func (a *App) newReaderKeys(c *cobra.Command, findProfile func() *profile.Profile) *readerKeys {
 	r := &readerKeys{commandLine: commandLine{a, c}, byKey: map[string]*tls.Certificate{}}
 	r.profile = func() *profile.Profile { return cmp.Or(findProfile(), &profile.Profile{}) }

@@ -9,11 +9,11 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"sync"
 
 	"github.com/spf13/cobra"
 
 	"concordat/node/client"
-	"concordat/node/client/credential"
 )
 
 // ErrNoVotingKey ends the error about a member's key whose file is missing.
@@ -39,16 +39,18 @@ func (s *SignerFlags) ForgetAbsentKey(c *cobra.Command) bool {
 	return true
 }
 
-// ForgetLockedKey does the same with a profile's key that a person would have to unlock.
-func (s *SignerFlags) ForgetLockedKey(c *cobra.Command) bool {
-	if namesKey(c) || s.MemberKey == "" || c.Flags().Changed(passphraseFlag) {
-		return false
+// DeferKey takes a profile's key out of the flags, and returns a function that reads it at its
+// first call, without asking a person. It returns nil if the flags have no such key.
+func (s *SignerFlags) DeferKey(c *cobra.Command) func() (*client.Member, error) {
+	if namesKey(c) || s.MemberKey == "" {
+		return nil
 	}
-	if _, err := (credential.Reader{}).ReadKey(s.MemberKey); err == nil {
-		return false
+	deferred, from := *s, &ServiceFlags{}
+	if c.Flags().Changed(passphraseFlag) {
+		from.Credentials = CredentialReader(c)
 	}
 	s.MemberKey = ""
-	return true
+	return sync.OnceValues(func() (*client.Member, error) { return deferred.LoadMember(from) })
 }
 
 func namesKey(c *cobra.Command) bool {

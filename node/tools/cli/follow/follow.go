@@ -109,6 +109,9 @@ func Command(base *cmdutil.App) *cobra.Command {
 			if err := f.watch.findKeys(c, f.dir); err != nil {
 				return err
 			}
+			if f.watch.LoadVotingKey != nil {
+				c.SetContext(a.WithoutVotingKey(c))
+			}
 			f.profile = cmdutil.ActiveProfile(c)
 			ctx, stop := cmdutil.CancelOnSignal(c.Context())
 			defer stop()

@@ -49,15 +49,17 @@ func (f *watchFlags) addFlags(c *cobra.Command) {
 		"how long the service may have no primary, and the follower may lag")
 }
 
-// findKeys completes the flags for the follower in dir. With a key of its own it starts without a
-// person, and so asks for no passphrase.
+// findKeys completes the flags for the follower in dir. With a key of its own it leaves the
+// profile's voting key unread, and starts without a person.
 func (f *watchFlags) findKeys(c *cobra.Command, dir string) error {
 	if f.KeyFile != "" && f.signer.MemberCert == "" {
 		return cmdutil.Usagef("--member-cert is missing: name the certificate of the member whose follower this is")
 	}
 	f.KeyFile = cmp.Or(f.KeyFile, followerkeys.FileOf(dir))
-	f.VotingKeyIsAbsent = f.signer.ForgetAbsentKey(c) ||
-		f.KeyFile.Exists() && f.signer.ForgetLockedKey(c)
+	f.VotingKeyIsAbsent = f.signer.ForgetAbsentKey(c)
+	if f.KeyFile.Exists() {
+		f.LoadVotingKey = f.signer.DeferKey(c)
+	}
 	return nil
 }
 

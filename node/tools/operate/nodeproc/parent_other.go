@@ -6,3 +6,5 @@ import "os/exec"
 
 // SetKillWithParent does nothing: it works on Linux only.
 func SetKillWithParent(*exec.Cmd) {}
+
+func keepKillWithParent() error { return nil }
