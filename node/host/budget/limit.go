@@ -20,17 +20,17 @@ const unknownMemory = 4 << 30
 // ProcessPlan returns the plan for this process. It keeps the first result, because the caller may
 // then lower the limit of Go's runtime to Plan.GoHeap.
 var ProcessPlan = sync.OnceValue(func() Plan {
-	return readPlan(os.DirFS("/"), debug.SetMemoryLimit(-1))
+	return NewPlan(readLimits(os.DirFS("/"), debug.SetMemoryLimit(-1)))
 })
 
-// readPlan reads the hard limit below a root folder. soft is GOMEMLIMIT, which is all that a node
+// readLimits reads the hard limit below a root folder. ofGo is GOMEMLIMIT, which is all that a node
 // knows in an enclave.
-func readPlan(files fs.FS, soft int64) Plan {
-	hard := readHardLimit(files)
-	if hard == math.MaxInt64 && soft == math.MaxInt64 {
+func readLimits(files fs.FS, ofGo int64) (hard, soft int64) {
+	hard = readHardLimit(files)
+	if hard == math.MaxInt64 && ofGo == math.MaxInt64 {
 		hard = unknownMemory
 	}
-	return NewPlan(hard, soft)
+	return hard, ofGo
 }
 
 // readHardLimit returns the least of the machine's memory, the limits of this process's control

@@ -31,6 +31,7 @@ func TestMemoryIsTheLeastOfAllLimits(t *testing.T) {
 		for name, text := range c.files {
 			files[name] = &fstest.MapFile{Data: []byte(text)}
 		}
-		fixture.Equal(t, readPlan(files, c.runtime).Limit, c.want, c.files)
+		hard, soft := readLimits(files, c.runtime)
+		fixture.Equal(t, min(hard, soft), c.want, c.files)
 	}
 }

@@ -8,13 +8,12 @@
 // Goroutines: none. A request waits on its own.
 package budget
 
-// Plan has the shares of a node's memory, in bytes. They leave a fourth of Total for loaded models,
-// and snapshot.MaxBuilderMemory for a snapshot of any size.
+import "concordat/ledger/snapshot"
+
+// Plan has the shares of a node's memory, in bytes. All of them can be full at once.
 type Plan struct {
-	// Limit is the least of the machine's memory, the process's limits and GOMEMLIMIT.
-	Limit int64
-	// Total is what the shares are parts of. It leaves a fourth of a hard limit for fragmentation
-	// and for memory that Go does not know of.
+	// Total is what the shares are parts of: three fourths of a hard limit. The last fourth is for
+	// the largest scripts, and for the program itself.
 	Total int64
 
 	Scripts     int64 // running scripts of the application
@@ -30,6 +29,8 @@ type Plan struct {
 	BlockCache          int64 // of the state's base
 	MemTable            int64 // of the state's base, which has up to four
 	CatchUp             int64 // entries that a lagging backup fetches at once
+	Models              int64 // loaded models
+	Inferences          int64 // tensors of all running inferences
 }
 
 // Shares that gain nothing from more memory.
@@ -48,16 +49,30 @@ const minTotal = 256 << 20
 // NewPlan divides the memory of a process. hard is the limit at which it dies, soft is GOMEMLIMIT.
 func NewPlan(hard, soft int64) Plan {
 	total := max(min(hard/4*3, soft), minTotal)
-	return Plan{
-		Limit: min(hard, soft), Total: total,
-		Scripts: total / 8, IdleScripts: total / 24,
+	p := Plan{
+		Total: total, Scripts: total / 8, IdleScripts: total / 24,
 		Requests: min(total/16, maxRequests), Responses: total / 16,
 		GovernanceResponses: total / 48,
 		Uncommitted:         min(total/32, maxUncommitted), Unflushed: total / 16,
-		StateCache: total / 16, HistoryCache: total / 16,
+		StateCache: total / 32, HistoryCache: total / 16,
 		BlockCache: min(total/24, maxBlockCache), MemTable: min(total/96, maxMemTable),
 		CatchUp: min(total/8, maxCatchUp),
 	}
+	// Models get what is left, so a service without any gives up nothing for them.
+	limit := total / 3 * 4
+	left := max(limit-limit/32-p.peakWithoutModels(), total/24)
+	p.Models, p.Inferences = left/3*2, left/3
+	return p
+}
+
+// peakWithoutModels returns the most that the other shares take together. It leaves out the least
+// sizes of governance, which exceed their fractions only below a limit of 2 GiB.
+func (p Plan) peakWithoutModels() int64 {
+	app := p.MaxScript() + p.Scripts/4 // the largest one counts as three fourths of its account
+	governance := p.MaxScript() + p.Total/24
+	return app + governance + p.IdleScripts + p.Requests + p.Responses + p.GovernanceResponses +
+		p.Uncommitted + p.Unflushed + p.StateCache + p.HistoryCache + p.BlockCache + 4*p.MemTable +
+		p.CatchUp + snapshot.MaxBuilderMemory
 }
 
 const (

@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"fmt"
 	"math"
 	"testing"
 
@@ -12,22 +13,35 @@ import (
 
 func TestAHardLimitAndAnEnclaveOfTheSameSizeHaveTheSameShares(t *testing.T) {
 	hard, enclave := NewPlan(2<<30, math.MaxInt64), NewPlan(math.MaxInt64, 1536<<20)
-	enclave.Limit = hard.Limit
 	fixture.Equal(t, enclave, hard)
 	fixture.Equal(t, hard.MaxScript(), DefaultScript, "a script of the default size fits")
 }
 
+// It takes the sizes that the accounts really grant, with models.
 func TestAllSharesTogetherFit(t *testing.T) {
-	for limit := int64(512 << 20); limit <= 1<<40; limit *= 2 {
-		p := NewPlan(limit, math.MaxInt64)
-		sum := p.Scripts + p.IdleScripts + p.Requests + p.Responses + p.GovernanceResponses +
-			p.Unflushed + p.StateCache + p.HistoryCache + p.BlockCache + 4*p.MemTable +
-			p.Total/4 // models
-			// The last eighth is for the scripts of governance.
-		if sum > p.Total/8*7 || sum+snapshot.MaxBuilderMemory > p.Total {
-			t.Errorf("with %d MiB the shares are %d of %d", limit>>20, sum>>20, p.Total>>20)
+	for limit := int64(512 << 20); limit <= 1<<40; limit += limit / 4 {
+		for _, limit := range []int64{limit, max(limit>>30<<30, 1<<30)} {
+			p := NewPlan(limit, math.MaxInt64)
+			b := New(p)
+			largest := b.Scripts.Lease(1)
+			fixture.Equal(t, largest.Grow(p.MaxScript()), true)
+			scripts := p.MaxScript() + p.Scripts - b.Scripts.Usage().Used + p.IdleScripts
+			if limit >= 2<<30 {
+				scripts += b.SmallGovernance.Usage().Capacity + max(p.MaxScript(), DefaultScript)
+			} else {
+				scripts += p.Total/24 + p.MaxScript()
+			}
+			inGo := p.Requests + p.Responses + p.GovernanceResponses + p.Uncommitted + p.Unflushed +
+				p.StateCache + p.HistoryCache + p.BlockCache + 4*p.MemTable + p.CatchUp +
+				snapshot.MaxBuilderMemory + p.Models + p.Inferences
+			if scripts+inGo > limit-limit/33 || inGo > p.GoHeap() {
+				t.Errorf("of %d MiB, scripts take %d and Go %d", limit>>20, scripts>>20, inGo>>20)
+			}
 		}
 	}
+	small := NewPlan(2<<30, math.MaxInt64)
+	fixture.Contains(t, string(fixture.File(t, "..", "..", "..", "docs", "spec", "node.md")),
+		fmt.Sprintf("| %d and %d MiB | 503 `ModelBusy`", small.Models>>20, small.Inferences>>20))
 }
 
 func TestOnlyCommittedWritesHoldABackupBack(t *testing.T) {

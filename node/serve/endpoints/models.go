@@ -6,6 +6,7 @@ import (
 	"runtime"
 
 	"concordat/js-apps/onnx"
+	"concordat/node/host/budget"
 	"concordat/node/host/config"
 	"concordat/node/serve/models"
 )
@@ -21,25 +22,28 @@ func newModelStore(c *Config) *models.Store {
 	for _, name := range m.ReadOnly {
 		others = append(others, c.Folder.Path(name))
 	}
-	memory := c.Frontend.Budget.Plan.Limit
 	return models.New(models.Config{
 		Dir: dir, ReadOnly: others, HasFreeSpace: c.HasFreeSpace,
-		Limits: modelLimits(m, memory, runtime.GOMAXPROCS(0)), Fast: onnx.Fast(),
+		Limits: modelLimits(m, c.Frontend.Budget.Plan, runtime.GOMAXPROCS(0)), Fast: onnx.Fast(),
 		Ledger: c.Frontend.Ledger, Nodes: c.Cluster, Random: c.Random, Now: c.Now, Log: c.Log,
 	})
 }
 
-// modelLimits fills in the limits that depend on the machine. Models get a quarter of its memory,
-// their inferences an eighth, and half of its processors: consensus needs the rest.
-func modelLimits(m *config.Models, memory int64, processors int) models.Limits {
+// minRunMemory is what an inference should have. With less for each, fewer run at once.
+const minRunMemory = 64 << 20
+
+// modelLimits fills in the limits that depend on the machine. Models get their shares of its
+// memory, and half of its processors: consensus needs the rest.
+func modelLimits(m *config.Models, plan budget.Plan, processors int) models.Limits {
 	bytes := func(s config.Size) int64 { return int64(min(s.Bytes, math.MaxInt64)) }
 	share := max(processors/2, 1)
 	threads := min(int(m.Threads), processors)
-	maxConcurrent := cmp.Or(int(m.MaxConcurrentRuns), max(share/threads, 1))
+	fitting := plan.Inferences / cmp.Or(bytes(m.MaxRun), minRunMemory)
+	maxConcurrent := cmp.Or(int(m.MaxConcurrentRuns), max(min(share/threads, int(fitting)), 1))
 	return models.Limits{
 		MaxFileSize:  min(bytes(m.MaxFile), onnx.MaxFileSize),
-		MaxMemory:    cmp.Or(bytes(m.MaxMemory), memory/4),
-		MaxRunMemory: cmp.Or(bytes(m.MaxRun), memory/8/int64(maxConcurrent)),
+		MaxMemory:    cmp.Or(bytes(m.MaxMemory), plan.Models),
+		MaxRunMemory: cmp.Or(bytes(m.MaxRun), plan.Inferences/int64(maxConcurrent)),
 		Timeout:      m.Timeout.Duration, MaxConcurrent: maxConcurrent, Threads: threads,
 	}
 }
