@@ -6,8 +6,9 @@ import "concordat/governance/tables"
 // in a bit of PLATFORM_INFO and not in a version, so no floor has it.
 const AliasBulletin = "AMD-SB-3015"
 
-// bulletins are those whose fixes the built-in floor demands. docs/spec/platforms.md has the
-// sources.
+// bulletins are those whose fixes the floor of every release has. docs/spec/platforms.md has the
+// sources. The list must not grow, for stored data: an invitation stays valid under a later floor,
+// and followers compare the flaws of a node with those that they have stored.
 var bulletins = [...]string{"AMD-SB-3019", "AMD-SB-3020", "AMD-SB-3027"}
 
 // fix has the patch levels that a bulletin names, zero for none.
@@ -29,7 +30,7 @@ func Builtin() Floor {
 	floor := Floor{}
 	for cpuid, list := range fixes {
 		least, _ := Split(cpuid, "0000000000000000") // known processors have a layout
-		for _, f := range list {
+		for _, f := range append(list[:], laterFixes[cpuid]) {
 			*least.SNP = max(*least.SNP, f.snp)
 			*least.Microcode = max(*least.Microcode, f.microcode)
 		}
@@ -40,8 +41,8 @@ func Builtin() Floor {
 
 func isBelow(have *uint64, want uint64) bool { return have != nil && *have < want }
 
-// Unfixed returns the floor's bulletins whose fixes a version lacks. It has none for an unknown
-// processor.
+// Unfixed returns those of the first bulletins whose fixes a version lacks. It has none for an
+// unknown processor.
 func Unfixed(cpuid string, v tables.TCBVersion) (names []string) {
 	for i, f := range fixes[cpuid] {
 		if isBelow(v.SNP, f.snp) || isBelow(v.Microcode, f.microcode) {
@@ -54,7 +55,7 @@ func Unfixed(cpuid string, v tables.TCBVersion) (names []string) {
 // UnknownProcessor is the flaw of a processor that the built-in floor does not have.
 const UnknownProcessor = "unknown processor"
 
-// Flaws returns why a version is below the built-in floor: bulletins, or UnknownProcessor.
+// Flaws returns why a version is below the floor of every release: Unfixed, or UnknownProcessor.
 func Flaws(cpuid string, v tables.TCBVersion) []string {
 	if _, known := fixes[cpuid]; !known {
 		return []string{UnknownProcessor}

@@ -9,10 +9,10 @@ import (
 
 func TestTheBuiltinFloor(t *testing.T) {
 	fixture.DeepEqual(t, Builtin(), Floor{
-		"00a00f11": "de1b000000000000", "00a00f12": "471b000000000000",
-		"00a10f11": "561b000000000000", "00a10f12": "511b000000000000",
-		"00aa0f02": "1b1b000000000000",
-		"00b00f21": "5100000004000000", "00b10f10": "4e00000004000000",
+		"00a00f11": "de1f000000000000", "00a00f12": "471f000000000000",
+		"00a10f11": "5b1e000000000000", "00a10f12": "5b1e000000000000",
+		"00aa0f02": "1f1e000000000000",
+		"00b00f21": "7600000008000000", "00b10f10": "4e00000008000000",
 	})
 	page := string(fixture.File(t, "..", "..", "docs", "spec", "platforms.md"))
 	for cpuid, version := range Builtin() {
@@ -34,7 +34,19 @@ func TestFlaws(t *testing.T) {
 	} {
 		v := fixture.Must(Split(c.cpuid, c.version))(t)
 		fixture.Equal(t, strings.Join(Flaws(c.cpuid, v), " "), c.want, c)
-		fixture.Equal(t, Builtin().Admits(c.cpuid, v), c.want == "", c)
+		fixture.Equal(t, Builtin().Admits(c.cpuid, v), false, c)
+	}
+}
+
+func TestTheFloorRefusesWhatLacksAnyKnownFix(t *testing.T) {
+	for cpuid, least := range fixture.Must(Builtin().Rows())(t) {
+		fixture.SlicesEqual(t, AllUnfixed(cpuid, least), nil, cpuid)
+		for _, level := range []*uint64{least.SNP, least.Microcode} {
+			*level--
+			fixture.Equal(t, len(AllUnfixed(cpuid, least)) > 0, true, cpuid)
+			fixture.Equal(t, Builtin().Admits(cpuid, least), false, cpuid)
+			*level++
+		}
 	}
 }
 

@@ -9,8 +9,8 @@ import (
 	"concordat/ledger/cose"
 )
 
-// Bulletins that came after the floor. Most hosts still lack their fixes, so members are warned,
-// and no node is refused. docs/spec/platforms.md has the sources.
+// The newest bulletins. The floor of a new service has their fixes, and that of a running one may
+// lack them. docs/spec/platforms.md has the sources.
 const (
 	laterSNPBulletin       = "AMD-SB-3059"
 	laterMicrocodeBulletin = "AMD-SB-3061"
@@ -27,7 +27,7 @@ var laterFixes = map[string]fix{
 	"00b10f10": {snp: 0x08},  // Turin dense
 }
 
-// UnfixedLater returns the bulletins after the floor whose fixes a version lacks.
+// UnfixedLater returns those of the newest bulletins whose fixes a version lacks.
 func UnfixedLater(cpuid string, v tables.TCBVersion) (names []string) {
 	if isBelow(v.SNP, laterFixes[cpuid].snp) {
 		names = append(names, laterSNPBulletin)

@@ -62,7 +62,7 @@ var validFrom = time.Now().Add(-time.Hour)
 
 // Start starts a machine whose code has this measurement. Its firmware just reaches the floor.
 func Start(measurement string) (*Machine, error) {
-	return StartWithTCB(measurement, snp.TCB{3, 0, 0, 0, 0, 0, 0x1b, 0xde})
+	return StartWithTCB(measurement, snp.TCB{3, 0, 0, 0, 0, 0, 0x1f, 0xde})
 }
 
 // StartWithTCB does the same as Start, on a Milan with this firmware.

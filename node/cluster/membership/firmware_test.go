@@ -13,10 +13,11 @@ import (
 // Each refusal names its reason and a vote, and that vote admits the machine.
 func TestFirmwareRefusals(t *testing.T) {
 	for _, c := range []struct{ cpuid, reported, launch, reason, vote string }{
-		{"00a00f11", "df18000000000004", "", "is de1b000000000000: update", "de18000000000000"},
-		{"00a00f11", "de1b000000000004", "d51b000000000004", "start the VM again", "d51b000000000000"},
+		{"00a00f11", "df18000000000004", "", "is de1f000000000000: update", "de18000000000000"},
+		{"00a00f11", "de1b000000000004", "", "update", "de1b000000000000"},
+		{"00a00f11", "de1f000000000004", "d51b000000000004", "start the VM again", "d51b000000000000"},
 		{"00a00f11", "db1b000000000004", "de18000000000004", "update", "db18000000000000"},
-		{"00b00f21", "5100000003010101", "", "is 5100000004000000", "5100000003000000"},
+		{"00b00f21", "5100000003010101", "", "is 7600000008000000", "5100000003000000"},
 		{"00a00f10", "7a1b000000000004", "", "not listed", "7a1b000000000004"},
 	} {
 		for _, format := range []attest.Format{attest.FormatSNP, attest.FormatAzureSNP} {

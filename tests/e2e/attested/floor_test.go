@@ -72,22 +72,23 @@ func (w *testService) joinByLoggedVote(t *testing.T) string {
 // a vote, and followers tell of it.
 func TestUnequalServersJoin(t *testing.T) {
 	attestation := onSNP(t)
-	useFirmware(t, attestation, "1 df1d000000000004 df1d000000000004")
+	useFirmware(t, attestation, "1 df20000000000004 df20000000000004")
 	w := fixture.Must(tryStartService(t, 1, attestation, serveLedger))(t)
-	for _, firmware := range []string{"", "2 471b000000000004 471b000000000004"} {
+	for _, firmware := range []string{"", "2 471f000000000004 471f000000000004"} {
 		useFirmware(t, attestation, firmware)
 		w.Join()
 	}
-	_, status := service.Run(t, "status", "--url", w.Leader().URL, "--service-cert",
-		fixture.Save(t, "service.pem", w.Cert()))
-	fixture.Equal(t, strings.Count(status, "lacks the fixes of AMD-SB-3059"), 3, status)
 	const flaw = "its firmware has a flaw: AMD-SB-3019"
 	copyDir := filepath.Join(t.TempDir(), "copy")
 	fixture.Equal(t, w.followerAlerts(t, copyDir, flaw), false)
 	useFirmware(t, attestation, "1 df1d000000000004 d51d000000000004")
-	fixture.Equal(t, w.joinByLoggedVote(t), "d51b000000000000")
+	fixture.Equal(t, w.joinByLoggedVote(t), "d51d000000000000")
 	w.Write(w.Leader(), 1)
 	fixture.Equal(t, w.followerAlerts(t, copyDir, flaw), true)
+	_, status := service.Run(t, "status", "--url", w.Leader().URL, "--service-cert",
+		fixture.Save(t, "service.pem", w.Cert()))
+	fixture.Equal(t, strings.Count(status, "lacks the fixes of"), 1, status)
+	fixture.Contains(t, status, "AMD-SB-3059")
 }
 
 const oldFirmware = "1 db18000000000004 db18000000000004"
@@ -105,7 +106,7 @@ func TestAFounderBelowTheFloorNeedsAllow(t *testing.T) {
 	useFirmware(t, attestation, oldFirmware)
 	f := newFounder(t, attestation)
 	found := f.initService + " --platform SNP --measurement " + measurement("code")["measurement"]
-	f.run(found).Exits(0).Prints("at least de1b000000000000 on processor 00a00f11")
+	f.run(found).Exits(0).Prints("at least de1f000000000000 on processor 00a00f11")
 	refused := f.launch()
 	if refused.WaitEnd() == nil {
 		t.Error("the node ended without an error")
@@ -119,7 +120,7 @@ func TestAFounderBelowTheFloorNeedsAllow(t *testing.T) {
 
 	fixture.Check(t, os.RemoveAll("node"))
 	f.run(found + allow).Exits(0).Prints("at least db18000000000000 on processor 00a00f11").
-		PrintsStderr("AMD-SB-3020, AMD-SB-3027")
+		PrintsStderr("AMD-SB-3020, AMD-SB-3027, AMD-SB-3059")
 	f.launch()
 	fixture.Check(t, f.complete())
 }

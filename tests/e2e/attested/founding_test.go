@@ -64,7 +64,7 @@ func TestInitServiceOnAzure(t *testing.T) {
 	f.run(found).Exits(2).PrintsStderr("with --host-data")
 	found += " --host-data " + hostData
 	f.run(found + " --measurement 00").Exits(2).PrintsStderr("without --measurement")
-	f.run(found).Exits(0).Prints("AzureSNP", hostData, "at least de1b000000000000")
+	f.run(found).Exits(0).Prints("AzureSNP", hostData, "at least de1f000000000000")
 	node := f.launch()
 	service.Wait(t, "the founding", func() bool { return strings.Contains(node.Log(), founded) })
 }

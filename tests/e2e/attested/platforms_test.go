@@ -24,12 +24,12 @@ func TestANodeOnAnotherProcessorSaysWhatToVote(t *testing.T) {
 		"another processor": {Name: "remove_snp_minimum_tcb_version",
 			Args: map[string]string{"cpuid": "00a00f11"}},
 		"older firmware": {Name: "set_snp_minimum_tcb_version_hex",
-			Args: map[string]string{"cpuid": "00a00f11", "tcb_version": "de1b000000000004"}},
+			Args: map[string]string{"cpuid": "00a00f11", "tcb_version": "de1f000000000004"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := startService(t, 1, onSNP(t))
 			w.Pass(action)
-			fixture.Equal(t, w.joinByLoggedVote(t), "de1b000000000003")
+			fixture.Equal(t, w.joinByLoggedVote(t), "de1f000000000003")
 		})
 	}
 }

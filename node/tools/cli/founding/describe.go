@@ -208,7 +208,9 @@ func floorWarnings(code *founding.Code) (list []string) {
 		return []string{"this invitation has no floor for AMD's firmware, so the founder's host may be able to read the service's keys: ask for a new one, or look for OLD FIRMWARE in `concordat attest verify`"}
 	}
 	for _, cpuid := range slices.Sorted(maps.Keys(rows)) {
-		if flaws := snpfloor.Flaws(cpuid, rows[cpuid]); len(flaws) > 0 {
+		row := rows[cpuid]
+		flaws := append(snpfloor.Flaws(cpuid, row), snpfloor.UnfixedLater(cpuid, row)...)
+		if len(flaws) > 0 {
 			list = append(list, fmt.Sprintf("a host with processor %s may be able to read or change its node: %s",
 				cpuid, strings.Join(flaws, ", ")))
 		}

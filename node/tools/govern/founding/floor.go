@@ -5,7 +5,6 @@ package founding
 import (
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 
 	"concordat/governance/snpfloor"
@@ -36,11 +35,8 @@ func (c *Code) Minimums() snpfloor.Floor {
 	return floor
 }
 
-// alwaysFixed are the bulletins whose fixes the floor of every release has. The list must not grow:
-// an invitation stays valid when a later release raises the floor.
-var alwaysFixed = []string{"AMD-SB-3019", "AMD-SB-3020", "AMD-SB-3027"}
-
-// validateFloor refuses a floor that was lowered in another way than by --allow.
+// validateFloor refuses a floor that was lowered in another way than by --allow. It does not demand
+// the newest fixes, for stored data: an invitation has the floor of its founder's release.
 func (c *Code) validateFloor() error {
 	if len(c.Floor) > 0 && !c.IsSNP() {
 		return fmt.Errorf("the platform %s has no floor for AMD's firmware", c.Platform)
@@ -50,10 +46,8 @@ func (c *Code) validateFloor() error {
 		return fmt.Errorf("the floor for AMD's firmware: %w", err)
 	}
 	for cpuid, row := range rows {
-		for _, bulletin := range snpfloor.Unfixed(cpuid, row) {
-			if slices.Contains(alwaysFixed, bulletin) {
-				return fmt.Errorf("the floor of processor %s lacks the fix of %s, and only --allow may lower it", cpuid, bulletin)
-			}
+		if unfixed := snpfloor.Unfixed(cpuid, row); len(unfixed) > 0 {
+			return fmt.Errorf("the floor of processor %s lacks the fix of %s, and only --allow may lower it", cpuid, unfixed[0])
 		}
 	}
 	return nil
@@ -70,13 +64,19 @@ func (c *Code) validateFirmwareWord(word string) error {
 	return nil
 }
 
-// addFloor gives a charter the built-in floor. A founding that began without one is repeated as it
-// was, so that its fingerprint stays.
+// addFloor gives a charter the built-in floor. A founding that began with an earlier one, or with
+// none, is repeated as it was, so that its fingerprint stays.
 func (f *Folder) addFloor(c *Charter) {
-	isRepeated := f.HasNode() && f.HasAccepted(&Invitation{Charter: *c})
-	if c.Code.IsSNP() && !isRepeated {
-		c.Code.Floor = snpfloor.Builtin()
+	if !c.Code.IsSNP() {
+		return
 	}
+	if begun, err := f.ReadInvitation(); err == nil && f.HasNode() {
+		c.Code.Floor = begun.Code.Floor
+		if c.Fingerprint() == begun.Fingerprint() {
+			return
+		}
+	}
+	c.Code.Floor = snpfloor.Builtin()
 }
 
 // checkFirmware refuses a node that is below the floor, if there is one.

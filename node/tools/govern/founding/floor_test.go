@@ -14,7 +14,10 @@ import (
 	"concordat/tests/fixture"
 )
 
-const milan, patched, unpatched = "00a00f11", "de1b000000000004", "db18000000000004"
+const milan, patched, unpatched = "00a00f11", "de1f000000000004", "db18000000000004"
+
+// earlier reaches the floor of 0.7.0, and lacks the newest fixes.
+const earlier = "de1b000000000004"
 
 func snpCode(allow ...string) Code {
 	return Code{
@@ -47,6 +50,9 @@ func TestAServiceBelowTheFloor(t *testing.T) {
 	_, bob, _ := people(t)
 	released := snpCode()
 	released.Floor = nil
+	older := snpCode()
+	older.Floor[milan] = "de1b000000000000"
+	fixture.Check(t, older.validate())
 	const below = "below the floor"
 	for i, c := range []struct {
 		code                          Code
@@ -55,6 +61,9 @@ func TestAServiceBelowTheFloor(t *testing.T) {
 		{snpCode(), milan, patched, "", ""},
 		{snpCode(), milan, unpatched, "", below},
 		{snpCode(), milan, patched, unpatched, below},
+		{snpCode(), milan, earlier, "", below},
+		{snpCode(milan + ":" + earlier), milan, earlier, "", ""},
+		{older, milan, earlier, "", ""},
 		{snpCode(), "00a00f10", patched, "", below},
 		{snpCode("00a00f10:" + patched), "00a00f10", patched, "", ""},
 		{snpCode(milan + ":" + unpatched), milan, unpatched, "", ""},
@@ -86,22 +95,31 @@ func TestAServiceBelowTheFloor(t *testing.T) {
 }
 
 // A founding of an earlier release keeps its signed bytes, also when it is repeated.
-func TestAFoundingWithoutAFloor(t *testing.T) {
+func TestAFoundingWithAnEarlierFloorOrNone(t *testing.T) {
+	repeatFounding(t, nil, "")
+	repeatFounding(t, snpfloor.Floor{milan: "de1b000000000000"},
+		`,"snp_floor":{"00a00f11":"de1b000000000000"}`)
+}
+
+func repeatFounding(t *testing.T, floor snpfloor.Floor, inJSON string) {
 	alice, _, _ := people(t)
 	f := fixture.Must(InitMember(t.Context(), t.TempDir(), "alice",
 		&ExistingKey{Member: alice.member, Signer: "./sign"}))(t)
 	c, text := newCharter(t), constitution.Default()
 	c.Code, c.Constitution, c.Cards[0] = snpCode(), DigestOf(text), *f.Card
-	c.Code.Floor = nil
+	c.Code.Floor = floor
 	fixture.Equal(t, string(fixture.Must(json.Marshal(c.Code))(t)),
-		`{"platform":"SNP","measurement":"`+c.Code.Measurement+`","host_data":"`+c.Code.HostData+`"}`)
+		`{"platform":"SNP","measurement":"`+c.Code.Measurement+`","host_data":"`+c.Code.HostData+`"`+
+			inJSON+`}`)
 	at := fixture.Must(NewAddresses(c.Address, "", ""))(t)
 	fixture.Check(t, f.writeNode(founderFiles(c, at, text)))
 	fixture.Check(t, f.saveInvitation(fixture.Must(signCharter(t.Context(), *c, alice.member))(t)))
 
-	again := fixture.Must(f.Found(t.Context(), *c, text, at, alice.member))(t)
+	asked := *c
+	asked.Code.Floor = nil
+	again := fixture.Must(f.Found(t.Context(), asked, text, at, alice.member))(t)
 	fixture.Equal(t, again.Fingerprint(), c.Fingerprint())
 	fixture.Check(t, os.RemoveAll(f.path(NodeDir)))
-	anew := fixture.Must(f.Found(t.Context(), *c, text, at, alice.member))(t)
+	anew := fixture.Must(f.Found(t.Context(), asked, text, at, alice.member))(t)
 	fixture.DeepEqual(t, anew.Code.Floor, snpfloor.Builtin())
 }
