@@ -60,7 +60,7 @@ func NewPlan(hard, soft int64) Plan {
 	}
 	// Models get what is left, so a service without any gives up nothing for them.
 	limit := total / 3 * 4
-	left := max(limit-limit/32-p.peakWithoutModels(), total/24)
+	left := max(limit-limit/32-p.peakWithoutModels(), total/32)
 	p.Models, p.Inferences = left/3*2, left/3
 	return p
 }
