@@ -75,7 +75,10 @@ func (w *Watcher) loadVoter() (*client.Member, error) {
 	case w.opts.Member.Signs():
 		return w.opts.Member, nil
 	case w.opts.LoadVotingKey != nil:
-		return w.opts.LoadVotingKey()
+		voter, err := w.opts.LoadVotingKey()
+		if err != nil || voter.ID == w.memberID() { // the files change when keys are rotated
+			return voter, err
+		}
 	}
 	return nil, errors.New("that takes the member's voting key")
 }
