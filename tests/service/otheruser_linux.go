@@ -20,7 +20,9 @@ func OtherUsersClient(t testing.TB) *http.Client {
 		fixture.Missing(t, "root, to connect as another user")
 	}
 	dialer := net.Dialer{Control: func(_, _ string, socket syscall.RawConn) (err error) {
-		errControl := socket.Control(func(fd uintptr) { err = syscall.Fchown(int(fd), OtherUser, -1) })
+		errControl := socket.Control(func(fd uintptr) {
+			err = syscall.Fchown(int(fd), OtherUser, -1)
+		})
 		return cmp.Or(errControl, err)
 	}}
 	return &http.Client{

@@ -202,7 +202,8 @@ func TestEvents(t *testing.T) {
 		fixture.Equal(t, get(c[0], c[1], c[2]).StatusCode, want, c)
 	}
 	unknown := httptest.NewRecorder()
-	f.Feeds().Routes(nil, localuser.Set{}).ServeHTTP(unknown, httptest.NewRequest("GET", "/feed", nil))
+	f.Feeds().Routes(nil, localuser.Set{}).
+		ServeHTTP(unknown, httptest.NewRequest("GET", "/feed", nil))
 	fixture.Equal(t, unknown.Code, 403, "without a token, only a known user is admitted")
 	later := bufio.NewReader(get("?after=7.9", "A", "b").Body)
 	events := bufio.NewReader(get("?after=2.2", "Last-Event-ID", "2.1").Body)

@@ -26,7 +26,8 @@ var browserHeaders = []string{"Origin", "Sec-Fetch-Site", "Sec-Fetch-Dest"}
 // checkRequest returns the refusal of a request, or nil.
 func checkRequest(r *http.Request, c *Config) *response {
 	// A Unix socket admits by its mode, and TLS by certificates.
-	if _, isTCP := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr); isTCP && r.TLS == nil {
+	_, isTCP := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	if isTCP && r.TLS == nil {
 		if err := c.Users.Check(r); err != nil {
 			return notRun(http.StatusForbidden, codeOtherUser, "The proxy refuses this caller, since %v.", err)
 		}

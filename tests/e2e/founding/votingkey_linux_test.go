@@ -35,8 +35,9 @@ func holdsKey(t *testing.T, pid int, file string) bool {
 		if _, err := fmt.Sscanf(line, "%x-%x rw-p", &from, &to); err != nil {
 			continue
 		}
-		content, _ := io.ReadAll(io.NewSectionReader(memory, from, to-from)) // it may be gone by now
-		if slices.ContainsFunc(forms, func(form []byte) bool { return bytes.Contains(content, form) }) {
+		content, _ := io.ReadAll(io.NewSectionReader(memory, from, to-from)) // it may be gone
+		isThere := func(form []byte) bool { return bytes.Contains(content, form) }
+		if slices.ContainsFunc(forms, isThere) {
 			return true
 		}
 	}

@@ -14,7 +14,8 @@ func SetKillWithParent(cmd *exec.Cmd) { ensureSysProcAttr(cmd).Pdeathsig = sysca
 // parentDeathSignal is what this process gets when its parent ends, 0 for nothing. Only the first
 // thread has that setting, and Go initialises packages on that thread.
 var parentDeathSignal = func() (signal int32) {
-	_, _, _ = unix.Syscall(unix.SYS_PRCTL, unix.PR_GET_PDEATHSIG, uintptr(unsafe.Pointer(&signal)), 0)
+	_, _, _ = unix.Syscall(unix.SYS_PRCTL, unix.PR_GET_PDEATHSIG,
+		uintptr(unsafe.Pointer(&signal)), 0)
 	return signal
 }()
 

@@ -84,7 +84,8 @@ func isConnected(conn *net.TCPConn) bool {
 func findSocket(local, remote netip.AddrPort) (*diagResponse, error) {
 	request := diagRequest{Family: unix.AF_INET6, Protocol: unix.IPPROTO_TCP}
 	request.Header = unix.NlMsghdr{
-		Len: uint32(binary.Size(request)), Type: unix.SOCK_DIAG_BY_FAMILY, Flags: unix.NLM_F_REQUEST,
+		Len: uint32(binary.Size(request)), Type: unix.SOCK_DIAG_BY_FAMILY,
+		Flags: unix.NLM_F_REQUEST,
 	}
 	if local.Addr().Unmap().Is4() {
 		request.Family = unix.AF_INET
@@ -121,7 +122,8 @@ func askKernel(request *diagRequest) ([]byte, error) {
 		return nil, err
 	}
 	defer unix.Close(fd)
-	if err := unix.Sendto(fd, message, 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
+	kernel := &unix.SockaddrNetlink{Family: unix.AF_NETLINK}
+	if err := unix.Sendto(fd, message, 0, kernel); err != nil {
 		return nil, err
 	}
 	response := make([]byte, binary.Size(diagResponse{})) // the attributes after it are cut off
