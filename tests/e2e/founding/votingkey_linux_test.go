@@ -27,7 +27,8 @@ func holdsKey(t *testing.T, pid int, file string) bool {
 	scalar := fixture.Must(fixture.Must(keys.ParsePrivateKeyPEM(text))(t).ECDSA().Bytes())(t)
 	reversed := slices.Clone(scalar)
 	slices.Reverse(reversed)
-	forms := [][]byte{scalar, reversed, bytes.Split(text, []byte("\n"))[1]}
+	_, encoded, _ := bytes.Cut(text, []byte("PRIVATE KEY-----\n"))
+	forms := [][]byte{scalar, reversed, encoded[:64]}
 	memory := fixture.Must(os.Open(fmt.Sprintf("/proc/%d/mem", pid)))(t)
 	defer memory.Close()
 	for line := range strings.Lines(string(fixture.File(t, fmt.Sprintf("/proc/%d/maps", pid)))) {
