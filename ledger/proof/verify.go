@@ -27,7 +27,18 @@ func (p *Proof) Verify(serviceCertPEM []byte, o receipt.Options) (*Verdict, erro
 // VerifyWith is Verify for other trust anchors, such as those of receipt.VerifyWithKeys.
 func (p *Proof) VerifyWith(verifyReceipt func([]byte, receipt.Options) (*receipt.Verdict, error),
 	o receipt.Options) (*Verdict, error) {
-	claims, r, err := p.matchParts()
+	if _, err := p.Validate(); err != nil {
+		return nil, err
+	}
+	return p.VerifyClaimsWith(verifyReceipt, o)
+}
+
+// VerifyClaimsWith is VerifyWith for a holder who lacks a body. It ignores Request and Response, so
+// compare those that you have with the digests in the verdict.
+func (p *Proof) VerifyClaimsWith(
+	verifyReceipt func([]byte, receipt.Options) (*receipt.Verdict, error),
+	o receipt.Options) (*Verdict, error) {
+	claims, r, err := p.matchStamp()
 	if err != nil {
 		return nil, err
 	}
@@ -51,23 +62,9 @@ func (p *Proof) VerifyWith(verifyReceipt func([]byte, receipt.Options) (*receipt
 
 // Validate checks that the parts belong together, and returns the claims. It verifies no signature.
 func (p *Proof) Validate() (*answer.Claims, error) {
-	claims, _, err := p.matchParts()
-	return claims, err
-}
-
-func (p *Proof) matchParts() (*answer.Claims, *receipt.Receipt, error) {
-	claims, err := ParseClaims(p.Claims)
-	if err != nil {
-		return nil, nil, err
-	}
-	r, err := parseBareReceipt(p.Receipt)
-	if err != nil {
-		return nil, nil, err
-	}
-	evidence := ledger.CommitEvidenceDigest(r.Components.CommitEvidence)
+	claims, _, err := p.matchStamp()
 	switch {
-	case *r.Components.Claims != answer.Stamp(sha256.Sum256(p.Claims), evidence):
-		err = invalidf("no node gave this answer in the transaction of the receipt")
+	case err != nil:
 	case claims.Event != nil && len(p.Request) > 0:
 		err = invalidf("a request was added to the proof of an event")
 	case claims.Event != nil && claims.Response.Digest != sha256.Sum256(p.Response):
@@ -77,9 +74,26 @@ func (p *Proof) matchParts() (*answer.Claims, *receipt.Receipt, error) {
 	case claims.Response.Digest != sha256.Sum256(p.Response):
 		err = invalidf("the response in the proof is not the one that was given")
 	default:
-		return claims, r, nil
+		return claims, nil
 	}
-	return nil, nil, err
+	return nil, err
+}
+
+// matchStamp checks that the receipt is about the claims.
+func (p *Proof) matchStamp() (*answer.Claims, *receipt.Receipt, error) {
+	claims, err := ParseClaims(p.Claims)
+	if err != nil {
+		return nil, nil, err
+	}
+	r, err := parseBareReceipt(p.Receipt)
+	if err != nil {
+		return nil, nil, err
+	}
+	evidence := ledger.CommitEvidenceDigest(r.Components.CommitEvidence)
+	if *r.Components.Claims != answer.Stamp(sha256.Sum256(p.Claims), evidence) {
+		return nil, nil, invalidf("no node gave this answer in the transaction of the receipt")
+	}
+	return claims, r, nil
 }
 
 // checkAppClaims compares the claims that the application set with the demanded ones.

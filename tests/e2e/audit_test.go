@@ -19,11 +19,12 @@ sed 's/"claims_digest":"[^"]*/"claims_digest":"'$(printf %064d 0)'/' receipt.jso
 concordat receipt verify forged.json --service-cert service_cert.pem --output json || true
 concordat ledger show tampered --transaction $TX --service-cert service_cert.pem
 mkdir short && cp ../sandbox_0/ledger/ledger_1-*.committed short
-concordat ledger verify short --service-cert service_cert.pem
+concordat ledger verify short --service-cert service_cert.pem || echo "follower: exit code $?"
+concordat ledger verify short --service-cert service_cert.pem --at-least none
 concordat ledger verify short --service-cert service_cert.pem --receipt receipt.json || echo "exit code $?"
 concordat ledger verify short --service-cert service_cert.pem --at-least $NEWEST || echo "cut: exit code $?"
 concordat ledger show ledger --governance --service-cert user0_cert.pem || echo "exit code $?"
-concordat ledger show tampered --governance || echo "exit code $?"
+concordat ledger show tampered --governance --untrusted || echo "exit code $?"
 concordat ledger show ledger --table public:ccf.gov.proposals_info --values --from $(date -u +%Y)-01
 concordat ledger verify ledger --service-cert service_cert.pem --recovery-key member0_enc_privk.pem
 concordat follow ledger --service-cert service_cert.pem --into copy --allow virtual \
@@ -55,9 +56,9 @@ func TestAuditManual(t *testing.T) {
 		"<!-- warns: with private tables could not be opened -->\n"
 	expectInOrder(t, runPage(t, fakeCheckout(t), page),
 		"entries 1 altered, 2 to ", "run again: ", "Insecure_Virtual",
-		"virtual: exit code 4", "nodes verifies (1)", "the evidence verifies:", "only the receipt",
+		"virtual: exit code 4", "nodes verifies (1)", "the evidence verifies:", "the claims that you gave",
 		`"exit_code":4`, "signed, commit not proven: this is what the service signed",
-		"the ledger is valid", "the ledger is NOT valid", "exit code 4", "cut: exit code 4",
+		"follower: exit code 4", "the ledger is valid", "the ledger is NOT valid", "exit code 4", "cut: exit code 4",
 		"exit code 4",
 		"DISCREPANCY: it signs root", "exit code 4", `"state":"Accepted"`,
 		"opened with the recovered ledger secrets", "the constitution was changed by 2 of 3 votes",

@@ -138,7 +138,7 @@ test -z "$(sed -n '/the private ledger is read/q; /level=[WE]/p' "$terminals/ali
 		shell.RunStep(manual.Step{Terminal: name, Script: "cd ../" + name + "\nconcordat up\n"})
 	}
 	shell.Exec(`await sh -c "concordat status | grep '3 of 3 alive'"; await concordat status
-shows gateway 127.0.0.1; stop gateway alice alice_follower
+shows gateway 127.0.0.1; stop gateway alice_follower; stop alice
 concordat ledger verify node/ledger --service-cert ca_cert.pem
 concordat backup verify follower --service-cert ca_cert.pem`)
 }

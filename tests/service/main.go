@@ -54,11 +54,18 @@ func Main(m *testing.M, programs ...func()) {
 	if err != nil {
 		log.Fatal(err)
 	}
+	// A place of an earlier test run, such as a bucket at the same port, must not count as gone.
+	state, err := os.MkdirTemp("", "concordat-state-")
+	if err != nil {
+		log.Fatal(err)
+	}
+	os.Setenv("XDG_STATE_HOME", state)
 	code := m.Run()
 	if !runCleanups() {
 		code = 1
 	}
 	removeCounter()
+	os.RemoveAll(state)
 	os.Exit(code)
 }
 
@@ -104,10 +111,11 @@ func Run(t testing.TB, args ...string) (code int, output string) {
 	return cmd.ProcessState.ExitCode(), string(out)
 }
 
-// Verify runs the auditor's command on ledger folders.
+// Verify runs the auditor's command on ledger folders, which may be older than a backup.
 func Verify(t testing.TB, serviceCert string, dirs ...string) {
 	t.Helper()
-	args := append([]string{"ledger", "verify", "--service-cert", serviceCert}, dirs...)
+	args := append([]string{"ledger", "verify", "--service-cert", serviceCert, "--at-least", "none"},
+		dirs...)
 	if code, out := Run(t, args...); code != 0 {
 		t.Errorf("ledger verify %s: exit code %d\n%s", dirs, code, out)
 	}

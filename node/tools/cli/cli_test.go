@@ -164,7 +164,7 @@ func TestErrorsAsJSON(t *testing.T) {
 		"dev --nodes 0 --output json":                             2,
 		"node --config nosuch.json --output json":                 1,
 		"--config nosuch.json --output json":                      1,
-		"ledger verify nosuch --output json":                      1,
+		"ledger verify nosuch --untrusted --output json":          1,
 		"ledger show nosuch --output json":                        1,
 		"receipt verify nosuch --output json":                     1,
 		"app proposal nosuch --output json":                       1,

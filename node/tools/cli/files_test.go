@@ -57,21 +57,6 @@ func TestClaimsSavedByAnEditor(t *testing.T) {
 	}
 }
 
-// A receipt may be in a document that says more than the receipt.
-func TestProgramsLearnWhatIsNotProven(t *testing.T) {
-	r, cert := receiptWithClaims(t, "paid 30")
-	service := fixture.Save(t, "service.pem", cert)
-	for text, want := range map[string]bool{
-		string(r.Marshal()): false, `{"claim":"paid 300","receipt":` +
-			string(r.Marshal()) + `}`: true,
-	} {
-		got := runCLI(t, "receipt", "verify", fixture.Save(t, "receipt.json", text),
-			"--service-cert",
-			service, "--output", "json").Exits(exitOK)
-		fixture.Equal(t, strings.Contains(got.Out, `"only_receipt_checked": true`), want, text, got)
-	}
-}
-
 // A digest may be of a file of any length.
 func TestLongClaims(t *testing.T) {
 	long := make([]byte, maxClaimsTextBytes+10)

@@ -22,6 +22,7 @@ var showRules = []flagRule{
 	}},
 	{flag: "governance", excludes: []string{"values", "recovery-key"}},
 	{flag: "transaction", excludes: []string{"from", "to"}},
+	{flag: "untrusted", excludes: []string{"service-cert"}},
 	{flag: "replay", needs: "governance"},
 	{flag: "receipt", needs: "service-cert"},
 	{flag: "at", needs: "node-evidence"},
@@ -31,10 +32,10 @@ var showRules = []flagRule{
 }
 
 var verifyRules = []flagRule{
-	{flag: "report", needs: "service-cert", excludes: []string{"partial"}},
-	{flag: "at", needs: "report"},
-	{flag: "allow", needs: "report"},
-	{flag: "allow-unproven", needs: "report"},
+	{flag: "report", excludes: []string{"partial"}},
+	{flag: "untrusted", excludes: []string{
+		"service-cert", "report", "at", "allow", "allow-unproven",
+	}},
 	{flag: "accept-node-signatures", needs: "service-cert", warnOnly: true},
 }
 

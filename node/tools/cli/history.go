@@ -10,19 +10,16 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"time"
 
 	"concordat/governance/action"
 	"concordat/governance/history"
-	"concordat/governance/history/replay"
 	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/ledger/base/diff"
 	"concordat/ledger/base/escape"
 	"concordat/ledger/chunk"
-	"concordat/node/attest"
 	"concordat/node/client/credential"
-	"concordat/node/cluster"
+	"concordat/node/tools/audit/ledgercheck"
 	"concordat/node/tools/cli/cmdutil"
 )
 
@@ -47,7 +44,7 @@ func (a *app) showGovernance(ctx context.Context, f showFlags, dirs []string) er
 	defer selection.stopTimes()
 	var replayer history.Replayer
 	if f.replay {
-		r := newReplayer()
+		r := ledgercheck.NewReplayer()
 		defer r.Close()
 		replayer = r
 	}
@@ -61,7 +58,7 @@ func (a *app) showGovernance(ctx context.Context, f showFlags, dirs []string) er
 	}
 	if h.audit != nil { // the record of members' requests is worth as much as its signature
 		if h.signed = h.audit.report; !h.signed.OK() {
-			return refused(fmt.Errorf("the service of that certificate did not sign this ledger, or it was altered or cut, so its history proves nothing: %s", firstFault(h.signed)))
+			return refused(fmt.Errorf("the service of that certificate did not sign this ledger, or it was altered or cut, so its history proves nothing: %s; --untrusted lists it without a certificate", firstFault(h.signed)))
 		}
 	}
 	readErr := h.walkLedger(ctx, d)
@@ -80,13 +77,6 @@ func (a *app) showGovernance(ctx context.Context, f showFlags, dirs []string) er
 	return h.exitError(readErr)
 }
 
-// newReplayer returns what runs constitutions and ballots again. The caller closes it.
-func newReplayer() *replay.Replayer {
-	r := replay.New()
-	r.VerifySNP(cluster.ScriptVerifier(cluster.Verifiers(attest.FormatSNP, time.Now)))
-	return r
-}
-
 // exitError returns the error with the exit code. readErr is the error that ended the reading
 // early.
 func (h *historyPrinter) exitError(readErr error) error {
@@ -102,9 +92,6 @@ func (h *historyPrinter) exitError(readErr error) error {
 	}
 	return h.selectionError()
 }
-
-// errLedgerChanged: the ledger changed between the audit and the reading.
-var errLedgerChanged = errors.New("the ledger's files changed while they were read: copy them, and read the copy")
 
 // isCorruptLedger reports whether an error means that no service writes such a ledger, and not that
 // it could not be read.
@@ -178,7 +165,7 @@ func (h *historyPrinter) walkLedger(ctx context.Context, d *chunk.Dir) error {
 		err = d.Damaged()[0]
 	}
 	if err == nil && h.signed != nil && h.summary.SignedTo+h.summary.NodeSignedTo == "" {
-		err = errLedgerChanged
+		err = ledgercheck.ErrChanged
 	}
 	return err
 }

@@ -21,9 +21,11 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
 	"concordat/node/client/credential"
+	"concordat/node/tools/audit/ledgercheck"
 	"concordat/node/tools/audit/rowtext"
 	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/enclave/nodeevidence"
 )
 
 func (a *app) ledgerCmd() *cobra.Command {
@@ -43,6 +45,7 @@ type showFlags struct {
 
 	governance, replay bool
 	serviceCert        string
+	untrusted          bool
 	nodeSignatures     bool // with serviceCert
 	allowUnproven      bool // with replay
 	nodes              bool
@@ -64,7 +67,7 @@ func (a *app) ledgerShowCmd() *cobra.Command {
 			"--governance prints what members did instead: every proposal, ballot, withdrawal and acknowledgement, and what was\n" +
 			"decided. Each member's signature and each proposal's id are checked again, and each decision must fit its ballots.\n" +
 			"--replay also runs the constitution of the time, the ballots and the accepted proposals again. Each discrepancy is\n" +
-			"shown with its transaction, and the exit code is then 4. Without --service-cert all of the ledger could be forged, the\n" +
+			"shown with its transaction, and the exit code is then 4. Without a certificate all of the ledger could be forged, the\n" +
 			"members too. Code and data that a vote changes are printed as differences. An event with more of them than fit a few\n" +
 			"screens begins with a warning, and --full prints all.\n\n" +
 			"--node-evidence audits the whole ledger, and verifies the evidence of every node that the service ever had, as of the time when\n" +
@@ -74,6 +77,7 @@ func (a *app) ledgerShowCmd() *cobra.Command {
 			"  concordat ledger show ledger --governance --replay --service-cert service_cert.pem\n  concordat ledger show ledger --node-evidence --service-cert service_cert.pem",
 		Args: atLeastOne("the ledger's directories"),
 		RunE: func(c *cobra.Command, args []string) error {
+			f.chooseCert(c)
 			if err := a.checkFlagRules(c, showRules); err != nil {
 				return err
 			}
@@ -93,6 +97,16 @@ func (a *app) ledgerShowCmd() *cobra.Command {
 	}
 	f.addFlags(c)
 	return c
+}
+
+// chooseCert gives the modes that verify the known certificate. A list of entries is audited only
+// on request.
+func (f *showFlags) chooseCert(c *cobra.Command) {
+	if (f.governance || f.nodes) && !f.untrusted {
+		cmdutil.AdoptKnownCert(c)
+	} else if !c.Flags().Changed("service-cert") {
+		f.serviceCert = "" // that of a profile
+	}
 }
 
 // explainDamage turns an unreadable entry into a verdict, if one was asked for.
@@ -130,8 +144,10 @@ func (f *showFlags) addFlags(c *cobra.Command) {
 		"print and check what members did, from the first entry on")
 	c.Flags().BoolVar(&f.replay, "replay", false,
 		"with --governance: run the constitution and the ballots again")
-	c.Flags().StringVar(&f.serviceCert, "service-cert", "",
-		"certificate of the service that must have signed the ledger")
+	cmdutil.AddKnownCertFlag(c, &f.serviceCert,
+		"certificate of the service that must have signed the ledger; only --governance and --node-evidence have a default")
+	c.Flags().BoolVar(&f.untrusted, "untrusted", false,
+		"do without the certificate of the profile or the folder, as for a foreign ledger")
 	c.Flags().StringArrayVar(&f.receipts, "receipt", nil,
 		"with --service-cert: receipt that proves the commit of its transaction and of all before it; may be repeated")
 	c.Flags().BoolVar(&f.nodeSignatures, "accept-node-signatures", false,
@@ -254,15 +270,16 @@ func (a *app) showNodes(f *showFlags, files credential.Reader, dirs []string) er
 	if err != nil {
 		return err
 	}
-	r, err := a.auditLedger(dirs, o)
+	o.Progress = a.auditProgress()
+	r, err := ledgercheck.Audit(dirs, o)
 	if err != nil {
 		return err
 	}
 	if !r.OK() {
 		return refused(fmt.Errorf("the ledger does not verify, so a list of its nodes proves nothing: %s", firstFault(r)))
 	}
-	nodes := attest.LedgerNodes{}
-	if err := a.walkSigned(dirs, o, r, nodes.AddEntry); err != nil {
+	nodes := nodeevidence.LedgerNodes{}
+	if err := ledgercheck.WalkSigned(dirs, o, r, nodes.AddEntry); err != nil {
 		return err
 	}
 	if f.serviceCert == "" {
@@ -272,9 +289,9 @@ func (a *app) showNodes(f *showFlags, files credential.Reader, dirs []string) er
 		a.Warn(fmt.Sprintf("%s to %s are not signed yet, and were left out", u.First, u.Last))
 	}
 	if r.EndsEarly != nil {
-		a.Warn(describeEarlyEnd(r.EndsEarly))
+		a.Warn(ledgercheck.DescribeEarlyEnd(r.EndsEarly))
 	}
-	return nodes.Print(a.App, &f.policy)
+	return attest.PrintNodes(a.App, nodes, &f.policy)
 }
 
 // firstFault returns the first finding that fails an audit.

@@ -16,6 +16,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/node/client/credential"
+	"concordat/node/tools/audit/ledgercheck"
 	"concordat/tests/fixture"
 )
 
@@ -184,7 +185,7 @@ func TestShowOnlyWhatWasAudited(t *testing.T) {
 		for seqno := ledger.Seqno(2); seqno <= last; seqno++ {
 			p.observePrinted(fixture.Must(d.Parse(seqno))(t))
 		}
-		if err := p.exitError(""); errors.Is(err, errLedgerChanged) != (last != 4) {
+		if err := p.exitError(""); errors.Is(err, ledgercheck.ErrChanged) != (last != 4) {
 			t.Errorf("2 to %d read after an audit of 2 to 4: %v", last, err)
 		}
 	}

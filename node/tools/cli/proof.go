@@ -15,6 +15,7 @@ import (
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
 	"concordat/node/client/credential"
+	"concordat/node/tools/audit/ledgercheck"
 	"concordat/node/tools/cli/cmdutil"
 )
 
@@ -65,7 +66,8 @@ func (a *app) auditEntries(f *showFlags, keys credential.Reader, dirs []string, 
 			p.times = append(p.times, newSignatureTime(s.Entry))
 		}
 	}
-	r, err := a.auditLedger(dirs, o)
+	o.Progress = a.auditProgress()
+	r, err := ledgercheck.Audit(dirs, o)
 	if err != nil {
 		return nil, err
 	}
@@ -164,7 +166,7 @@ var verdictTexts = map[audit.Verdict]string{
 func (p *entryAudit) exitError(transaction string) error {
 	switch {
 	case p.printed != p.audited:
-		return errLedgerChanged
+		return ledgercheck.ErrChanged
 	case verdictSeverity[p.worst] >= verdictSeverity[audit.Unknown]:
 		return refused(errNotProven)
 	case p.worst == audit.Unsigned && transaction != "":

@@ -36,6 +36,7 @@ type receiptFlags struct {
 	require                           []string
 	proof                             proofFlags
 	inference                         bool
+	demands                           receiptfile.Demands
 }
 
 func (a *app) receiptVerifyCmd() *cobra.Command {
@@ -44,11 +45,12 @@ func (a *app) receiptVerifyCmd() *cobra.Command {
 		Use:   "verify FILE",
 		Short: "Check that a service committed a transaction",
 		Long: "FILE is a receipt, JSON or COSE; - reads standard input. The service's certificate is all that is trusted. The first\n" +
-			"line says what is proven. A receipt that names no transaction proves less than one that does. Exit code 4 means that\n" +
-			"the receipt proves nothing, and 2 that an input is malformed. For an answer of a model, give --inference.\n\n" +
+			"line says what is proven. Exit code 4 means that the receipt is false, that it proves no commit, or that the file has\n" +
+			"more than the receipt proves, and 2 that an input is malformed. For an answer of a model, give --inference.\n\n" +
 			"For the proof that `call --save-receipt` saves at a provable endpoint, it also says what was asked and answered, and by\n" +
 			"which app. --app or --pin demand that app.\n\n" +
-			"The receipt may be in base64, in the header x-concordat-receipt, or in a saved response.\n" +
+			"The receipt may be in base64, in the header x-concordat-receipt, or in a saved response. If that response has the header\n" +
+			"x-concordat-proof, its status and body are verified too. If you name the claims, the rest of a response may be unproven.\n" +
 			"FILE may also be a transparent statement (SCITT), or a receipt with its application claims. Both are checked against\n" +
 			"the claims digest. --service-cert also takes the service's public key, or a set of its keys: PEM, JWK or COSE_Key.\n\n" +
 			"Every node holds the key of that certificate. --require asks for further signatures: majority, by most of the nodes\n" +
@@ -65,10 +67,11 @@ func (a *app) receiptVerifyCmd() *cobra.Command {
 			if err := f.proof.load(a, c); err != nil {
 				return err
 			}
-			return explainStaleCert(c, a.verifyReceipt(f, args[0]))
+			cmdutil.AdoptKnownCert(c)
+			return a.verifyReceipt(f, args[0])
 		},
 	}
-	c.Flags().StringVar(&f.serviceCert, "service-cert", "service_cert.pem",
+	cmdutil.AddKnownCertFlag(c, &f.serviceCert,
 		"certificate of the service or of its authority, or its public key, or a set of its keys")
 	c.Flags().StringVar(&f.claims, "claims-file", "",
 		"file whose SHA-256 must be the claims digest in the receipt")
@@ -83,6 +86,10 @@ func (a *app) receiptVerifyCmd() *cobra.Command {
 		"co-signatures that the receipt must carry: majority, mldsa")
 	c.Flags().StringVar(&f.anchors, "anchors", "anchors.json",
 		"file with the anchors that verify co-signatures")
+	c.Flags().BoolVar(&f.demands.AllowUnproven, "allow-unproven", false,
+		"accept a file that has more than its receipt proves, and list those parts")
+	c.Flags().BoolVar(&f.demands.AllowUncommitted, "allow-uncommitted", false,
+		"accept a receipt that proves no commit: that of a signature, or one of an old release of CCF")
 	f.proof.addFlags(c)
 	return c
 }
@@ -144,8 +151,9 @@ type receiptReport struct {
 	Inference bool `json:"inference,omitempty"`
 	// Cosigned has the co-signatures that --require demanded and that were found.
 	Cosigned []string `json:"cosigned,omitempty"`
-	// Wrapped: the file has more than the receipt, and the receipt does not prove that.
-	Wrapped bool `json:"only_receipt_checked,omitempty"`
+	// Wrapped: the file has more than the receipt proves. Unproven names those parts.
+	Wrapped  bool     `json:"only_receipt_checked,omitempty"`
+	Unproven []string `json:"unproven,omitempty"`
 	// ApplicationClaims counts the claims that came with the receipt and are proven by it.
 	ApplicationClaims int `json:"application_claims,omitempty"`
 	// Statement: the file is a transparent statement, and the receipt is of that statement.
@@ -203,13 +211,14 @@ func (a *app) verifyReceipt(f receiptFlags, name string) error {
 	if err != nil {
 		return withReceiptExitCode(name, err)
 	}
-	service, answered, err := f.proof.extendVerifier(service, file.Proof)
+	service, answered, err := f.proof.extendVerifier(service, file)
 	if err != nil {
 		return withReceiptExitCode(name, err)
 	}
 	v, how, err := f.verifyWithClaims(file.Receipt, service, o)
-	if err == nil {
-		err = file.CheckEnvelope(v)
+	var unproven []string
+	if f.demands.HasClaims = f.claims != "" || f.digest != ""; err == nil {
+		unproven, err = file.Judge(v, f.demands)
 	}
 	if err != nil {
 		return withReceiptExitCode(name, err)
@@ -221,10 +230,11 @@ func (a *app) verifyReceipt(f receiptFlags, name string) error {
 		return refused(fmt.Errorf("%s: an application set these claims, and no model gave them", name))
 	}
 	out := receiptReport{
-		Valid: true, Form: string(v.Form), Proves: v.Proves, Root: v.Root.Hex(),
+		Valid: v.Proves == receipt.ProvesTransaction, Form: string(v.Form), Proves: v.Proves,
+		Root: v.Root.Hex(), Unproven: unproven,
 		SignedBy: v.SignedBy, Older: v.Older, Cosigned: f.require, anchors: f.anchors,
-		ClaimsMatch: f.claims != "" || f.digest != "",
-		ClaimsRead:  how, Inference: v.Inference, Wrapped: v.Wrapped,
+		ClaimsMatch: f.demands.HasClaims,
+		ClaimsRead:  how, Inference: v.Inference, Wrapped: len(unproven) > 0,
 		ApplicationClaims: v.ApplicationClaims, Statement: v.Statement, Answer: answered,
 	}
 	if f.file != "" {
@@ -257,6 +267,10 @@ func withReceiptExitCode(name string, err error) error {
 	switch {
 	case errors.Is(err, receipt.ErrInvalid):
 		return refused(fmt.Errorf("%s: %w", name, err))
+	case errors.Is(err, receiptfile.ErrUnproven):
+		return refused(fmt.Errorf("%s: %w. To rely on the receipt alone, add --allow-unproven", name, err))
+	case errors.Is(err, receiptfile.ErrUncommitted):
+		return refused(fmt.Errorf("%s: %w. Fetch the receipt of a write, or see what this one proves with --allow-uncommitted", name, err))
 	case errors.Is(err, receipt.ErrMalformed):
 		return usage("%s: %w", name, err)
 	}
@@ -320,13 +334,16 @@ func hashReader(in io.Reader) (*ledger.Digest, error) {
 
 // provenFormats state what is proven, and no more.
 var provenFormats = map[receipt.Proves]string{
-	receipt.ProvesTransaction: "the service committed transaction %s",
-	receipt.ProvesDigest:      "digest %s is under a root that a node of the service signed; the receipt names no transaction",
-	receipt.ProvesSignature:   "a node of the service signed digest %s, as it signs roots; the receipt names no transaction",
+	receipt.ProvesTransaction: "is valid: the service committed transaction %s",
+	receipt.ProvesDigest:      "proves no commit: digest %s is under a root that a node of the service signed; the receipt names no transaction",
+	receipt.ProvesSignature:   "proves no commit: a node of the service signed digest %s, as it signs roots; the receipt names no transaction",
 }
 
 func (v *receiptReport) writeText(w io.Writer, name string) {
-	fmt.Fprintf(w, "%s is valid: "+provenFormats[v.Proves]+"\n", name, v.Transaction+v.Digest)
+	if v.Wrapped {
+		name = "the receipt in " + name
+	}
+	fmt.Fprintf(w, "%s "+provenFormats[v.Proves]+"\n", name, v.Transaction+v.Digest)
 	if v.Answer != nil {
 		v.Answer.writeText(w)
 	}
@@ -362,20 +379,17 @@ func (v *receiptReport) writeText(w io.Writer, name string) {
 
 // writeChecked prints what is proven of a file that has more than a receipt.
 func (v *receiptReport) writeChecked(w io.Writer) {
-	what := "only the receipt"
 	switch {
 	case v.About != nil:
-		what = "the receipt and the statement"
 		v.About.writeText(w)
 	case v.Statement:
-		what = "the receipt and the statement"
 		fmt.Fprintln(w,
 			"  statement the service registered it; its issuer's signature is not checked")
 	case v.ApplicationClaims > 0:
-		what = fmt.Sprintf("the receipt and its application claims (%d)", v.ApplicationClaims)
+		fmt.Fprintf(w, "  checked   the receipt and its application claims (%d)\n", v.ApplicationClaims)
 	}
 	if v.Wrapped {
-		fmt.Fprintf(w, "  checked   %s, not the rest of the file\n", what)
+		fmt.Fprintf(w, "  unproven  %s\n", strings.Join(v.Unproven, ", "))
 	}
 }
 

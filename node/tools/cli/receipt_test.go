@@ -33,6 +33,7 @@ func TestReceiptVerifySaysWhatIsProven(t *testing.T) {
 	whole, service := recordedReceipt(t, "recover_twice_log", "epoch2_6.83.json")
 	signature, _ := recordedReceipt(t, "recover_twice_log", "epoch2_signature_2.12.json")
 	inner := *whole // its path leads, after one step, to a digest of at least two transactions
+	verifyFile(t, whole, service).Exits(exitOK).Prints("is valid: the service committed transaction 6.83\n")
 	leaf := *whole
 	leaf.Proof = whole.Proof[:1]
 	up := leaf.Root()
@@ -42,15 +43,16 @@ func TestReceiptVerifySaysWhatIsProven(t *testing.T) {
 		want   string
 		proves receipt.Proves
 	}{
-		"whole":       {whole, "is valid: the service committed transaction 6.83\n", receipt.ProvesTransaction},
-		"inner node":  {&inner, "is valid: digest " + up.Hex() + " is under a root that a node of the service signed; the receipt names no transaction\n", receipt.ProvesDigest},
-		"a signature": {signature, "is valid: a node of the service signed digest " + signature.Leaf.Hex() + ", as it signs roots; the receipt names no transaction\n", receipt.ProvesSignature},
+		"inner node":  {&inner, "proves no commit: digest " + up.Hex() + " is under a root that a node of the service signed; the receipt names no transaction\n", receipt.ProvesDigest},
+		"a signature": {signature, "proves no commit: a node of the service signed digest " + signature.Leaf.Hex() + ", as it signs roots; the receipt names no transaction\n", receipt.ProvesSignature},
 	} {
-		verifyFile(t, c.r, service).Exits(exitOK).Prints(c.want)
+		verifyFile(t, c.r, service).Exits(exitRefused).PrintsOnly("").
+			PrintsStderr("--allow-uncommitted")
+		verifyFile(t, c.r, service, "--allow-unproven").Exits(exitRefused)
+		verifyFile(t, c.r, service, "--allow-uncommitted").Exits(exitOK).Prints(c.want)
 		var v receiptReport
-		verifyFile(t, c.r, service, "--output", "json").Decode(&v)
-		if v.Proves != c.proves ||
-			(v.Transaction == "") == (c.proves == receipt.ProvesTransaction) {
+		verifyFile(t, c.r, service, "--allow-uncommitted", "--output", "json").Decode(&v)
+		if v.Proves != c.proves || v.Transaction != "" || v.Valid {
 			t.Errorf("%+v", name)
 		}
 	}
@@ -86,7 +88,7 @@ func TestReceiptsOfOtherServices(t *testing.T) {
 	verify("mst-uvm.transparent.cose", "mst-uvm.service.pem").Exits(exitOK).
 		Prints("the service registered it; its issuer's signature is not checked")
 	verify("acl-claims.answer.json", "acl-claims.service.pem").Exits(exitOK).
-		Prints("the receipt and its application claims (1), not the rest of the file")
+		Prints("the receipt and its application claims (1)\n")
 	verify("ccf7-a.receipt.cose", "ccf7-a.service-key.pem").Exits(exitOK).Prints("(COSE receipt)")
 	verify("mst-uvm.receipt.cose", "ccf7-a.service-key.pem").Exits(exitRefused)
 }

@@ -56,6 +56,9 @@ func (f *receiptFlags) loadVerifier() (receiptVerifier, error) {
 			return receipt.Verify(text, []byte(p.Service), o)
 		}, nil
 	}
+	if f.serviceCert == "" {
+		return nil, cmdutil.ErrNoCert
+	}
 	service, err := loadTrustAnchor(f.serviceCert)
 	if err != nil {
 		return nil, fmt.Errorf("the service's certificate: %w: name it with --service-cert",
@@ -67,7 +70,8 @@ func (f *receiptFlags) loadVerifier() (receiptVerifier, error) {
 // extendVerifier returns a verifier that also checks the file's answer, and the report on that
 // answer, which holds if the verifier succeeds. A bare receipt has no report.
 func (f *proofFlags) extendVerifier(service receiptVerifier,
-	p *proof.Proof) (receiptVerifier, *answerReport, error) {
+	file *receiptfile.File) (receiptVerifier, *answerReport, error) {
+	p := file.Proof
 	if p == nil {
 		if f.app != "" || f.pin != nil || f.newerReceipt != "" {
 			return nil, nil, fmt.Errorf("%w: it names no app and no answer: --app, --pin and --receipt need the proof of a provable endpoint", receipt.ErrInvalid)
@@ -78,15 +82,14 @@ func (f *proofFlags) extendVerifier(service receiptVerifier,
 		return nil, nil, err
 	}
 	report := &answerReport{
-		Claims: p.Claims, Request: p.Request, Response: p.Response,
-		AppMatch: f.app != "" || f.pin != nil,
+		Claims: p.Claims, Request: p.Request, AppMatch: f.app != "" || f.pin != nil,
 	}
 	return func(_ []byte, o receipt.Options) (*receipt.Verdict, error) {
-		v, err := p.VerifyWith(service, o)
+		v, err := file.VerifyAnswer(service, o)
 		if err != nil {
 			return nil, err
 		}
-		report.facts = receiptfile.DescribeAnswer(p, v.Answer)
+		report.Response, report.facts = p.Response, receiptfile.DescribeAnswer(p, v.Answer)
 		if v.Answer.Event != nil {
 			report.event = &eventReport{p.Claims, p.Response, report.AppMatch}
 		}

@@ -1,19 +1,15 @@
-// report.go runs the further checks of ledger verify --report.
+// report.go prints the three checks of ledger verify, and writes its report.
 
 package cli
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
-	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/ledger/base/escape"
 	"concordat/node/tools/audit/auditreport"
-	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/cmdutil"
 )
 
@@ -31,9 +27,6 @@ type reportSummary struct {
 // prepareReport finds wrong flags before a long audit, and returns the floor if there is one.
 func (f *verifyFlags) prepareReport() (*audit.Floor, error) {
 	if f.report != "" {
-		if err := f.policy.Validate(); err != nil {
-			return nil, err
-		}
 		if err := auditreport.CheckTarget(f.report, f.floor); err != nil {
 			return nil, fmt.Errorf("--report: %w", err)
 		}
@@ -48,67 +41,43 @@ func (f *verifyFlags) prepareReport() (*audit.Floor, error) {
 	return floor, err
 }
 
-// writeReport writes the report of an audit. Governance and nodes are checked only in a ledger that
-// verifies, since another one could say anything about them.
-func (a *app) writeReport(ctx context.Context, f *verifyFlags, dirs []string, o audit.Options,
-	r *audit.Report) (*reportSummary, error) {
-	build := a.describeBuild()
-	in := auditreport.Input{
-		Program: auditreport.Program{Version: build.Version, Commit: build.Commit},
-		Now:     time.Now(), Options: o, Audit: r, AllowUnproven: f.allowUnproven,
-		Exceptions: f.policy.Exceptions(),
-	}
-	if r.OK() {
-		replayer := newReplayer()
-		defer replayer.Close()
-		in.History = auditreport.NewHistory(replayer)
-		nodes := attest.LedgerNodes{}
-		if err := a.walkSigned(dirs, o, r, func(e *ledger.Entry) error {
-			return errors.Join(in.History.AddEntry(ctx, e), nodes.AddEntry(e))
-		}); err != nil {
-			return nil, err
-		}
-		verdicts, err := nodes.Verify(&f.policy)
-		if err != nil {
-			return nil, err
-		}
-		for _, v := range verdicts {
-			in.Nodes = append(in.Nodes, newReportedNode(v))
-		}
-	}
-	report, err := auditreport.New(&in)
+// addReport judges the checks, and writes the report if the flags ask for it.
+func (r *auditResult) addReport(in *auditreport.Input, f *verifyFlags) error {
+	report, err := auditreport.New(in)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	s := &reportSummary{
+	r.Valid, r.Certificate = !report.HasFailure(), f.serviceCert
+	r.Checks, r.Reservations = report.Checks, report.Reservations
+	if f.report == "" {
+		return nil
+	}
+	r.Report = &reportSummary{
 		Passed: report.Passed, Verdict: report.Verdict, Checks: report.Checks,
 		Reservations: report.Reservations, Grants: report.Grants,
 	}
-	s.Page, s.JSON = auditreport.Paths(f.report)
-	return s, report.Write(f.report)
+	r.Report.Page, r.Report.JSON = auditreport.Paths(f.report)
+	return report.Write(f.report)
 }
 
-func newReportedNode(v attest.NodeVerdict) auditreport.Node {
-	n := auditreport.Node{ID: v.ID, Since: v.TxID, Status: string(v.Status), Fault: v.Reason}
-	if c := v.Claims; c != nil {
-		n.Platform, n.Measurement, n.HostData = string(c.Format), c.Measurement, c.HostData
-		n.Weaknesses = c.Weaknesses()
+func (r *auditResult) writeChecks(w io.Writer) {
+	var grants []*auditreport.Grant
+	if s := r.Report; s != nil {
+		fmt.Fprintf(w, "the audit %s: wrote %s and %s\n", s.Verdict, s.Page, s.JSON)
+		grants = s.Grants
+	} else if !r.isSound {
+		return // the findings say it all
 	}
-	return n
-}
-
-func (s *reportSummary) writeText(w io.Writer) {
-	fmt.Fprintf(w, "the audit %s: wrote %s and %s\n", s.Verdict, s.Page, s.JSON)
-	for _, c := range s.Checks {
+	for _, c := range r.Checks {
 		fmt.Fprintf(w, "  %s %s: %s\n", c.Name, c.Result, c.Summary)
 		if c.Name != auditreport.LedgerCheck && len(c.Findings) > 0 {
 			fmt.Fprintf(w, "    first finding: %s\n", escape.Line(c.Findings[0]))
 		}
 	}
-	for _, g := range s.Grants {
+	for _, g := range grants {
 		fmt.Fprintf(w, "  grant %s: %q for %q\n", g.Name, g.Tables, g.ReaderName)
 	}
-	for _, text := range s.Reservations {
+	for _, text := range r.Reservations {
 		fmt.Fprintf(w, "  reservation: %s\n", escape.Line(text))
 	}
 }

@@ -37,7 +37,7 @@ func TestBothFormsOfAReportHaveTheFacts(t *testing.T) {
 
 func TestAReportSaysWhichCheckFailed(t *testing.T) {
 	run := enterStoredService(t)
-	run("ledger verify ledger --report r.json").Exits(exitUsage)
+	run("ledger verify ledger --untrusted --report r.json").Exits(exitUsage)
 	run("ledger verify ledger --report r.json"+withCert).Exits(exitRefused).
 		Prints("ledger passed", "governance passed", "nodes failed", "--allow virtual accepts it")
 	run("ledger verify ledger --floor r.html" + withReport + "r.json").Exits(exitUsage)

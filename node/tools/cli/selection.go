@@ -15,6 +15,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/txtime"
 	"concordat/node/client/credential"
+	"concordat/node/tools/audit/ledgercheck"
 )
 
 // entrySelection is the range or period of a list of entries, or of a history of governance.
@@ -129,7 +130,7 @@ func (s *entrySelection) describeGaps() (list []string) {
 		add("entries %d to %d are not listed: they are new, or in an unfinished file outside the first folder", last+1, r.Last.Seqno)
 	}
 	if s.to > last && r.EndsEarly != nil {
-		add("%s", describeEarlyEnd(r.EndsEarly))
+		add("%s", ledgercheck.DescribeEarlyEnd(r.EndsEarly))
 	}
 	if !r.OK() {
 		add("the ledger as a whole does not verify: %s", firstFault(r))

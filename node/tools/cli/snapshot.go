@@ -51,10 +51,14 @@ func (a snapshotApp) verifyCmd() *cobra.Command {
 		Example: "  concordat snapshot verify snapshots/snapshot_60_61.committed --service-cert service_cert.pem\n" +
 			"  concordat snapshot verify snapshots/*.committed --output json",
 		Args: cmdutil.AtLeastOne("the snapshot's file"),
-		RunE: func(_ *cobra.Command, args []string) error { return a.verifySnapshots(f, args) },
+		RunE: func(c *cobra.Command, args []string) error {
+			if cmdutil.AdoptKnownCert(c); f.serviceCert == "" {
+				return cmdutil.ErrNoCert
+			}
+			return a.verifySnapshots(f, args)
+		},
 	}
-	c.Flags().StringVar(&f.serviceCert, "service-cert", "service_cert.pem",
-		"certificate of the service")
+	cmdutil.AddKnownCertFlag(c, &f.serviceCert, "certificate of the service")
 	c.Flags().StringArrayVar(&f.ledger, "ledger", nil,
 		"folder with the ledger file that has the transaction in the snapshot's name; may be repeated")
 	c.Flags().StringVar(&f.secret, "ledger-secret", "",

@@ -3,7 +3,6 @@ package cli
 import (
 	"bytes"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -17,6 +16,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/ledger/chunk"
+	"concordat/node/tools/audit/ledgercheck"
 	"concordat/tests/fixture"
 )
 
@@ -71,7 +71,7 @@ func forEachPair(t *testing.T, command string, values map[string]string,
 	c, _, err := Commands().Find(strings.Fields(command))
 	fixture.Check(t, err)
 	c.LocalNonPersistentFlags().VisitAll(func(flag *pflag.Flag) {
-		if _, ok := values[flag.Name]; !ok && flag.Name != "service-cert" {
+		if _, ok := values[flag.Name]; !ok && !hasWord("service-cert profile untrusted", flag.Name) {
 			t.Errorf("--%s is not tested", flag.Name)
 		}
 	})
@@ -148,9 +148,11 @@ func TestEachPairOfFlagsOfVerify(t *testing.T) {
 		}
 		got := run("ledger verify unsigned" + flags + withCert)
 		switch {
-		case has("report") && has("partial"), !has("report") && has("at", "allow", "allow-unproven"):
+		case has("report") && has("partial"):
 			got.Exits(exitUsage)
 			return
+		case failing[a]+failing[b] == "" && has("allow"):
+			got.Exits(exitRefused).Prints("nodes failed")
 		case failing[a]+failing[b] == "":
 			got.Exits(exitOK)
 		default:
@@ -172,7 +174,7 @@ func TestNoVerdictSaysMoreThanWasChecked(t *testing.T) {
 		want string
 	}{
 		{"ledger show ledger" + nodes + withCert, exitOK, "verified as of"},
-		{"ledger show ledger" + nodes, exitOK, "not checked whose ledger"},
+		{"ledger show ledger" + nodes + " --untrusted", exitOK, "not checked whose ledger"},
 		{"ledger show altered" + nodes, exitRefused, "a list of its nodes proves nothing"},
 		{"ledger show late" + nodes + withCert, exitRefused, "the files before it are missing"},
 		{"ledger show unsigned" + nodes + withCert, exitOK, "2.3 to 2.3 are not signed yet"},
@@ -193,7 +195,7 @@ func TestNoVerdictSaysMoreThanWasChecked(t *testing.T) {
 		{"ledger verify ledger --receipt 2.25.json --receipt 2.23.json" + withCert, exitOK, "committed up to 2.25,"},
 		{"ledger verify late --partial --at-least 9.1" + withCert, exitOK, "its view is not checked"},
 		{"ledger verify late --partial" + withCert, exitOK, "entries from 2.3 up to 2.46"},
-		{"ledger verify ledger --output json", exitOK, `"consistent"`},
+		{"ledger verify ledger --untrusted --output json", exitOK, `"verdict": "consistent"`},
 
 		{"ledger show ledger --table records --from 23 --to 26", exitOK, "1 entry with private tables could not be opened"},
 		{"ledger show ledger --table records --output json" + withCert, exitRefused, "could not be opened"},
@@ -229,11 +231,11 @@ func TestAnAuditEndsWithItsVerdict(t *testing.T) {
 		"ledger --receipt 2.25.json": "2.46" + signed + "They are committed up to 2.25. " +
 			"To rule out an old copy, add --at-least with a recent transaction.",
 		"ledger --receipt 2.25.json --at-least 2.25": "2.46" + signed + "They are committed up to 2.25.",
-		"short --receipt 2.25.json":                  "2.34" + signed + "A later file was left out: rename it as said above, and verify again.",
 	} {
 		got := run("ledger verify " + line + withCert).Exits(exitOK)
 		fixture.Equal(t, strings.HasSuffix(got.Out, "\nThe entries up to "+want+"\n"), true, got)
 	}
+	run("ledger verify short"+withCert).Exits(exitRefused).Prints("NOT valid", "rename it to")
 }
 
 // Anybody with the files can make the receipt of a signature, also of one that never committed.
@@ -271,11 +273,11 @@ func TestTwoKeysAreTwoRows(t *testing.T) {
 
 func TestOnlyAuditedAndSignedEntriesCount(t *testing.T) {
 	enterStoredService(t)
-	a := newApp(Stdio{Out: io.Discard, Err: io.Discard}, os.Getenv)
 	visited := 0
 	walk := func(audited, read string) error {
 		r := fixture.Must(audit.Verify([]string{audited}, audit.Options{}))(t)
-		return a.walkSigned([]string{read}, audit.Options{}, r, func(*ledger.Entry) error {
+		dirs := []string{read}
+		return ledgercheck.WalkSigned(dirs, audit.Options{}, r, func(*ledger.Entry) error {
 			visited++
 			return nil
 		})
@@ -283,6 +285,6 @@ func TestOnlyAuditedAndSignedEntriesCount(t *testing.T) {
 	fixture.Check(t, walk("unsigned", "unsigned"))
 	fixture.Equal(t, visited, 2)
 	for _, exchanged := range []string{"altered", "short", "gap"} {
-		fixture.Fails(t, walk("ledger", exchanged), errLedgerChanged, exchanged)
+		fixture.Fails(t, walk("ledger", exchanged), ledgercheck.ErrChanged, exchanged)
 	}
 }

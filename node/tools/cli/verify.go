@@ -1,12 +1,12 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,12 +15,15 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/receipt"
 	"concordat/node/client/credential"
+	"concordat/node/tools/audit/auditreport"
+	"concordat/node/tools/audit/ledgercheck"
 	"concordat/node/tools/audit/receiptfile"
 	"concordat/node/tools/cli/cmdutil"
 )
 
 type verifyFlags struct {
 	serviceCert    string
+	untrusted      bool
 	recoveryKeys   []string
 	snapshots      []string
 	receipts       []string
@@ -31,8 +34,8 @@ type verifyFlags struct {
 	maxFindings    int
 
 	report, floor string
-	allowUnproven bool                  // with report
-	policy        cmdutil.EvidenceFlags // with report
+	allowUnproven bool
+	policy        cmdutil.EvidenceFlags
 }
 
 func (a *app) ledgerVerifyCmd() *cobra.Command {
@@ -41,27 +44,39 @@ func (a *app) ledgerVerifyCmd() *cobra.Command {
 		Use:   "verify DIR...",
 		Short: "Verify a ledger, byte by byte",
 		Long: "Reads the chunk files of a ledger, also of one that CCF wrote, recomputes every digest and root, and checks every\n" +
-			"signature and certificate. With --service-cert, valid means that this service signed the ledger. With members' recovery\n" +
-			"keys, as many as the threshold asks, private tables are opened and checked too. A finding names file and offset.\n" +
-			"Exit code 4 means that the ledger was altered, is incomplete, or is not proven to be the service's; a part that is not\n" +
-			"signed yet is reported, not refused. CCF before version 6 did not sign as the service: --accept-node-signatures.\n" +
+			"signature and certificate. It then replays governance, and verifies the evidence of all nodes. Valid means that the\n" +
+			"service of the certificate signed the ledger, and that the ledger has all that your follower and your backups have\n" +
+			"seen. With members' recovery keys, as many as the threshold asks, private tables are opened and checked too. A finding\n" +
+			"names file and offset. Exit code 4 means that the ledger was altered, is incomplete, is not proven to be the service's,\n" +
+			"or has a discrepancy or false evidence; a part that is not signed yet is reported, not refused. CCF before version 6\n" +
+			"did not sign as the service: --accept-node-signatures. Without a certificate the exit code is 2.\n" +
 			"A signed entry may never have been committed: --receipt proves the commit of its transaction and of all before it.\n\n" +
-			"--report also replays governance and verifies the evidence of all nodes; exit code 4 then means that one of the three\n" +
-			"checks failed. It writes a page to print and file, and the same as JSON. Give either to the next audit as --floor.",
+			"A weak platform, such as virtual, is a reservation. With --report or --allow it fails the audit unless --allow names it.\n" +
+			"--report writes a page to print and file, and the same as JSON. Give either to the next audit as --floor.",
 		Example: "  concordat ledger verify ledger --service-cert service_cert.pem\n" +
 			"  concordat ledger verify ledger --service-cert service_cert.pem --report april.html --floor march.html\n" +
 			"  concordat ledger verify ledger --recovery-key member0_enc_privk.pem --recovery-key member1_enc_privk.pem",
 		Args: atLeastOne("the ledger's directories"),
 		RunE: func(c *cobra.Command, args []string) error {
+			if !f.untrusted {
+				cmdutil.AdoptKnownCert(c)
+			}
 			if err := a.checkFlagRules(c, verifyRules); err != nil {
 				return err
 			}
 			a.WarnOfTail(args)
-			return a.verifyLedger(c.Context(), f, cmdutil.CredentialReader(c), args)
+			return a.verifyLedger(c, &f, args)
 		},
 	}
-	c.Flags().StringVar(&f.serviceCert, "service-cert", "",
+	f.addFlags(c)
+	return c
+}
+
+func (f *verifyFlags) addFlags(c *cobra.Command) {
+	cmdutil.AddKnownCertFlag(c, &f.serviceCert,
 		"certificate of the service that the ledger must belong to")
+	c.Flags().BoolVar(&f.untrusted, "untrusted", false,
+		"use no certificate, and check only that the files agree with each other, as for a foreign ledger or one of CCF 1")
 	c.Flags().StringArrayVar(&f.recoveryKeys, "recovery-key", nil,
 		"private encryption key of a member; may be repeated")
 	c.Flags().StringArrayVar(&f.snapshots, "snapshot", nil,
@@ -69,7 +84,7 @@ func (a *app) ledgerVerifyCmd() *cobra.Command {
 	c.Flags().StringArrayVar(&f.receipts, "receipt", nil,
 		"receipt whose transaction must be in the ledger, which shows a fork or a cut; may be repeated")
 	c.Flags().StringVar(&f.atLeast, "at-least", "",
-		"what is known to be committed: "+cmdutil.AtLeastValues+". The ledger must be signed up to its newest transaction, which shows a cut")
+		"what is known to be committed: "+cmdutil.AtLeastValues+". The ledger must be signed up to its newest transaction, which shows a cut. The default is what your follower and your backups have seen; none does without")
 	c.Flags().BoolVar(&f.partial, "partial", false,
 		"older chunks are archived elsewhere: start at the first file there is")
 	c.Flags().BoolVar(&f.committed, "committed-only", false,
@@ -79,13 +94,12 @@ func (a *app) ledgerVerifyCmd() *cobra.Command {
 	c.Flags().IntVar(&f.maxFindings, "max-findings", 0,
 		"stop listing after so many findings (0: the default)")
 	c.Flags().StringVar(&f.report, "report", "",
-		"run all checks, and write the report to this file: NAME.html, with NAME.json beside it")
+		"write the report to this file: NAME.html, with NAME.json beside it")
 	c.Flags().StringVar(&f.floor, "floor", "",
 		"report of an earlier audit, whose history this ledger must continue")
 	c.Flags().BoolVar(&f.allowUnproven, "allow-unproven", false,
-		"with --report: accept decisions of old releases that cannot be run again")
+		"with --report or --allow: accept decisions that cannot be run again")
 	f.policy.AddFlags(c)
-	return c
 }
 
 func (f *verifyFlags) auditOptions(keys credential.Reader) (o audit.Options, err error) {
@@ -126,38 +140,44 @@ func unpackReceipt(content []byte) ([]byte, error) {
 
 // auditResult is the output of ledger verify.
 type auditResult struct {
-	Valid          bool             `json:"valid"`
-	Entries        uint64           `json:"entries"`
-	Signatures     int              `json:"signatures"`
-	COSESignatures int              `json:"cose_signatures"`
-	Files          int              `json:"files"`
-	First          string           `json:"first"`
-	Last           string           `json:"last"`
-	LastSigned     string           `json:"last_signed"`
-	Root           string           `json:"signed_root"`
-	ServiceStatus  string           `json:"service_status,omitempty"`
-	Fingerprint    string           `json:"service_fingerprint,omitempty"`
-	Platforms      []string         `json:"platforms,omitempty"`
-	Services       int              `json:"services"`
-	SignedBy       string           `json:"signed_by"`
-	Parts          []auditPart      `json:"parts"`
-	Opened         uint64           `json:"entries_opened"`
-	Private        uint64           `json:"private_entries_opened"`
-	Requests       int              `json:"member_requests"`
-	Receipts       int              `json:"receipts"`
-	Findings       []auditFinding   `json:"findings"`
-	Verdicts       []rangeVerdict   `json:"verdicts"`
-	Unsigned       string           `json:"unsigned,omitempty"`
-	Torn           string           `json:"torn,omitempty"`
-	EndsEarly      string           `json:"ends_early,omitempty"`
-	Uncovered      []uncoveredRange `json:"uncovered,omitempty"`
-	CommittedTo    string           `json:"commit_proven_to,omitempty"`
-	PostQuantum    ledger.Seqno     `json:"post_quantum_from,omitempty"`
-	Floor          string           `json:"floor,omitempty"` // if the ledger continues it
-	Report         *reportSummary   `json:"report,omitempty"`
-	// For the text: whether something is wrong, whether the service is trusted, and whether the
-	// auditor has named a transaction that the ledger must reach.
-	altered, trusted, hasKnownEnd bool
+	Valid          bool                `json:"valid"`
+	Consistent     bool                `json:"consistent"` // no entry was altered
+	Entries        uint64              `json:"entries"`
+	Signatures     int                 `json:"signatures"`
+	COSESignatures int                 `json:"cose_signatures"`
+	Files          int                 `json:"files"`
+	First          string              `json:"first"`
+	Last           string              `json:"last"`
+	LastSigned     string              `json:"last_signed"`
+	Root           string              `json:"signed_root"`
+	ServiceStatus  string              `json:"service_status,omitempty"`
+	Fingerprint    string              `json:"service_fingerprint,omitempty"`
+	Platforms      []string            `json:"platforms,omitempty"`
+	Services       int                 `json:"services"`
+	SignedBy       string              `json:"signed_by"`
+	Parts          []auditPart         `json:"parts"`
+	Opened         uint64              `json:"entries_opened"`
+	Private        uint64              `json:"private_entries_opened"`
+	Requests       int                 `json:"member_requests"`
+	Receipts       int                 `json:"receipts"`
+	Findings       []auditFinding      `json:"findings"`
+	Verdicts       []rangeVerdict      `json:"verdicts"`
+	Unsigned       string              `json:"unsigned,omitempty"`
+	Torn           string              `json:"torn,omitempty"`
+	EndsEarly      string              `json:"ends_early,omitempty"`
+	Uncovered      []uncoveredRange    `json:"uncovered,omitempty"`
+	CommittedTo    string              `json:"commit_proven_to,omitempty"`
+	PostQuantum    ledger.Seqno        `json:"post_quantum_from,omitempty"`
+	Floor          string              `json:"floor,omitempty"` // if the ledger continues it
+	Lacks          []string            `json:"lacks,omitempty"`
+	Reaches        []string            `json:"reaches,omitempty"`
+	Certificate    string              `json:"certificate,omitempty"`
+	Checks         []auditreport.Check `json:"checks,omitempty"`
+	Reservations   []string            `json:"reservations,omitempty"`
+	Report         *reportSummary      `json:"report,omitempty"`
+	// For the text: whether something is wrong, whether the first check has passed, whether the
+	// service is trusted, and whether the ledger was compared with a known transaction.
+	altered, isSound, trusted, hasKnownEnd bool
 }
 
 // auditPart is the range of entries that one service wrote, and who vouches for it.
@@ -197,87 +217,88 @@ type uncoveredRange struct {
 var (
 	errLedgerInvalid  = errors.New("the ledger is not valid: see the findings. Keep these files as evidence, and verify another organisation's copy")
 	errLedgerUnproven = errors.New("nothing wrong was found in the ledger, but not everything that was asked for is proven: see the findings. " +
-		"Where signatures of its nodes suffice, add --accept-node-signatures; without --service-cert the ledger is checked against itself alone")
+		"Where signatures of its nodes suffice, add --accept-node-signatures; --untrusted checks the ledger against itself alone")
+	errLedgerShort = errors.New("the ledger is not valid, because it lacks what is known to exist: verify a newer or a whole copy. " +
+		"If you mean to verify an older copy, name the transaction that it must have with --at-least, or give --at-least none")
 )
 
-// auditLedger audits a ledger, and prints its progress.
-func (a *app) auditLedger(dirs []string, o audit.Options) (*audit.Report, error) {
-	o.Progress = a.auditProgress()
-	r, err := audit.Verify(dirs, o)
-	if errors.Is(err, audit.ErrNoLedger) {
-		return nil, fmt.Errorf("%w in %s: name the folder with the files ledger_…", err,
-			strings.Join(dirs, ", "))
+// newRequest reads all that the flags name, so that a mistake is found before a long audit.
+func (a *app) newRequest(c *cobra.Command, f *verifyFlags, dirs []string) (*ledgercheck.Request,
+	error) {
+	if f.untrusted {
+		f.serviceCert = "" // that of a profile
+	} else if f.serviceCert == "" {
+		return nil, fmt.Errorf("%w, or check only that the files agree with each other: --untrusted",
+			cmdutil.ErrNoCert)
 	}
-	return r, err
+	q := &ledgercheck.Request{
+		Dirs: dirs, HasPolicy: f.report != "" || len(f.policy.Allow) > 0,
+		AllowUnproven: f.allowUnproven,
+	}
+	var err error
+	if q.Options, err = f.auditOptions(cmdutil.CredentialReader(c)); err != nil {
+		return nil, err
+	}
+	q.Options.Progress = a.auditProgress()
+	if q.Evidence, err = f.policy.PastPolicy(); err != nil {
+		return nil, err
+	}
+	if q.Options.Floor, err = f.prepareReport(); err != nil {
+		return nil, err
+	}
+	// The committed files end before the newest transactions.
+	if !f.untrusted && f.atLeast == "" && !f.committed {
+		q.Marks, err = a.FindMarks(c, dirs)
+	}
+	return q, err
 }
 
-// walkSigned visits the entries that a good audit found signed; anybody can append others. It
-// audits the bytes that it visits again, since the files may have been exchanged meanwhile.
-func (a *app) walkSigned(dirs []string, o audit.Options, r *audit.Report,
-	visit func(*ledger.Entry) error) (visitErr error) {
-	var visited ledger.Seqno
-	again, err := a.auditLedger(dirs, audit.Options{
-		ServiceCert: o.ServiceCert, NodeSignatures: o.NodeSignatures,
-		CommittedOnly: o.CommittedOnly,
-		Floor:         &audit.Floor{LastSigned: r.LastSigned, Root: r.SignedRoot},
-		Seen: func(s audit.Seen) {
-			switch {
-			case visitErr != nil || s.Seqno > r.LastSigned.Seqno:
-			case s.Entry == nil || s.Seqno != visited+1:
-				visitErr = errLedgerChanged
-			default:
-				visited, visitErr = s.Seqno, visit(s.Entry)
-			}
-		},
-	})
-	if err == nil && !again.OK() {
-		return errLedgerChanged
-	}
-	return errors.Join(err, visitErr)
-}
-
-func (a *app) verifyLedger(ctx context.Context, f verifyFlags, keys credential.Reader,
-	dirs []string) error {
-	o, err := f.auditOptions(keys)
+func (a *app) verifyLedger(c *cobra.Command, f *verifyFlags, dirs []string) error {
+	q, err := a.newRequest(c, f, dirs)
 	if err != nil {
 		return err
 	}
-	if o.Floor, err = f.prepareReport(); err != nil {
-		return err
-	}
-	r, err := a.auditLedger(dirs, o)
+	in, err := ledgercheck.Run(c.Context(), q)
 	if err != nil {
 		return err
 	}
-	if !o.AtLeast.IsZero() && o.AtLeast.Seqno < r.First.Seqno {
+	if id := q.Options.AtLeast; !id.IsZero() && id.Seqno < in.Audit.First.Seqno {
 		a.Warn("--at-least names a transaction before these files, so its view is not checked")
 	}
-	out := newAuditResult(r, o.ServiceCert != nil)
-	out.hasKnownEnd = !o.AtLeast.IsZero()
-	if o.Floor != nil && r.OK() {
-		out.Floor = o.Floor.LastSigned.String()
-	}
-	if f.report != "" {
-		if out.Report, err = a.writeReport(ctx, &f, dirs, o, r); err != nil {
+	out := newAuditResult(in)
+	if !f.untrusted {
+		build := a.describeBuild()
+		in.Program = auditreport.Program{Version: build.Version, Commit: build.Commit}
+		in.Now, in.Exceptions = time.Now(), f.policy.Exceptions()
+		if err := out.addReport(in, f); err != nil {
 			return err
 		}
 	}
-	if err := a.print(out, func(w io.Writer) { out.writeText(w) }); err != nil {
+	if err := a.print(out, out.writeText); err != nil {
 		return err
 	}
-	switch {
-	case r.Altered():
-		return refused(errLedgerInvalid)
-	case !out.Valid:
-		return refused(errLedgerUnproven)
-	case out.Report != nil && !out.Report.Passed:
-		return refused(fmt.Errorf("the audit failed: see %s", out.Report.Page))
-	case out.Report != nil:
+	if out.Report != nil && out.Valid {
 		a.Advise("The audit %s. Open %s in a browser to read or print the report.\n"+
 			"Keep that file, and pass it to your next audit as --floor.",
 			out.Report.Verdict, cmdutil.ShellWord(out.Report.Page))
 	}
-	return nil
+	return out.exitError()
+}
+
+func (r *auditResult) exitError() error {
+	switch {
+	case r.altered:
+		return refused(errLedgerInvalid)
+	case len(r.Lacks) > 0:
+		return refused(errLedgerShort)
+	case !r.isSound:
+		return refused(errLedgerUnproven)
+	case r.Valid || !r.trusted:
+		return nil
+	case r.Report != nil:
+		return refused(fmt.Errorf("the audit failed: see %s", r.Report.Page))
+	}
+	return refused(errors.New("the audit failed: `concordat ledger show` with --governance --replay, or with --node-evidence, lists all findings"))
 }
 
 // progressStep is the number of bytes between two lines of progress.
@@ -287,6 +308,9 @@ const progressStep = 64 << 20
 func (a *app) auditProgress() func(audit.Progress) {
 	next := int64(progressStep)
 	return func(p audit.Progress) {
+		if p.Read < next-progressStep { // the files are read once more
+			next = progressStep
+		}
 		if p.Read < next {
 			return
 		}
@@ -303,9 +327,12 @@ func formatTxID(id ledger.TxID) string {
 	return id.String()
 }
 
-func newAuditResult(r *audit.Report, trusted bool) *auditResult {
+func newAuditResult(in *auditreport.Input) *auditResult {
+	r, trusted := in.Audit, in.Options.ServiceCert != nil
 	out := &auditResult{
-		Valid: r.OK(), Entries: r.Entries, Signatures: r.Signatures,
+		Consistent: !r.Altered(), Lacks: in.Lacks, Reaches: in.Reaches, isSound: in.IsLedgerValid(),
+		hasKnownEnd: !in.Options.AtLeast.IsZero() || len(in.Reaches) > 0,
+		Entries:     r.Entries, Signatures: r.Signatures,
 		COSESignatures: r.COSESignatures, Files: len(r.Files),
 		First: formatTxID(r.First), Last: formatTxID(r.Last), LastSigned: formatTxID(r.LastSigned),
 		Root:          r.SignedRoot.Hex(),
@@ -316,6 +343,9 @@ func newAuditResult(r *audit.Report, trusted bool) *auditResult {
 	}
 	out.SignedBy, out.Parts, out.altered, out.trusted = r.SignedBy.String(), []auditPart{},
 		r.Altered(), trusted
+	if floor := in.Options.Floor; floor != nil && r.OK() {
+		out.Floor = floor.LastSigned.String()
+	}
 	for _, p := range r.Parts {
 		out.Parts = append(out.Parts, auditPart{
 			p.KeyID, formatTxID(p.First), formatTxID(p.Signed), p.By.String(),
@@ -338,16 +368,12 @@ func newAuditResult(r *audit.Report, trusted bool) *auditResult {
 			escape.Plural(t.Bytes, "byte", "bytes"), t.File, t.Offset)
 	}
 	if e := r.EndsEarly; e != nil {
-		out.EndsEarly = describeEarlyEnd(e)
+		out.EndsEarly = ledgercheck.DescribeEarlyEnd(e)
 	}
 	for _, u := range r.Uncovered {
 		out.Uncovered = append(out.Uncovered, uncoveredRange{u.File, u.Offset, u.Length, u.What})
 	}
 	return out
-}
-
-func describeEarlyEnd(e *audit.Omitted) string {
-	return fmt.Sprintf("%s was left out because of its name, and seems to continue from %d: rename it to %s, and verify again", e.File, e.First, e.Proper)
 }
 
 // describeCommit takes the last transaction whose commit is proven, or "".
@@ -410,7 +436,7 @@ const maxVerdictRanges = 8
 
 // writeVerdicts prints what is proven in a ledger that is not valid as a whole.
 func (r *auditResult) writeVerdicts(w io.Writer) {
-	if r.Valid || len(r.Verdicts) == 0 {
+	if r.isSound || len(r.Verdicts) == 0 {
 		return
 	}
 	var list []string
@@ -431,24 +457,27 @@ func (r *auditResult) writeVerdicts(w io.Writer) {
 	fmt.Fprintf(w, "  entries %s\n", strings.Join(list, ", "))
 }
 
+func (r *auditResult) verdictWord() string {
+	switch {
+	case r.Valid:
+		return "valid"
+	case r.altered || len(r.Lacks) > 0 || r.isSound && r.trusted:
+		return "NOT valid"
+	case r.isSound:
+		return "consistent, but of an unknown service"
+	}
+	return "NOT proven"
+}
+
 func (r *auditResult) writeText(w io.Writer) {
 	r.writeFindings(w)
-	word := "valid"
-	switch {
-	case r.altered:
-		word = "NOT valid"
-	case !r.Valid:
-		word = "NOT proven"
-	case r.EndsEarly != "":
-		word = "valid, but ENDS EARLY"
+	for _, text := range r.Lacks {
+		fmt.Fprintf(w, "incomplete: %s\n", escape.Line(text))
 	}
-	fmt.Fprintf(w, "the ledger is %s: %s in %s, %s to %s, %s (%d COSE)\n", word,
+	fmt.Fprintf(w, "the ledger is %s: %s in %s, %s to %s, %s (%d COSE)\n", r.verdictWord(),
 		escape.Plural(r.Entries, "entry", "entries"), escape.Plural(r.Files, "file", "files"),
 		r.First, r.Last, escape.Plural(r.Signatures, "signature", "signatures"), r.COSESignatures)
 	r.writeVerdicts(w)
-	if r.EndsEarly != "" {
-		fmt.Fprintf(w, "  ends early: %s\n", escape.Line(r.EndsEarly))
-	}
 	fmt.Fprintf(w, "  last signed %s, root %s\n", r.LastSigned, r.Root)
 	r.writeParts(w)
 	r.writeService(w)
@@ -461,10 +490,13 @@ func (r *auditResult) writeText(w io.Writer) {
 	if r.Receipts > 0 {
 		fmt.Fprintf(w, "  receipts that are of this ledger: %d\n", r.Receipts)
 	}
-	if r.Valid && r.trusted {
+	for _, text := range r.Reaches {
+		fmt.Fprintf(w, "  has transaction %s\n", escape.Line(text))
+	}
+	if r.isSound && r.trusted {
 		fmt.Fprintf(w, "  %s\n", describeCommit(r.CommittedTo))
 	}
-	if r.Valid && r.PostQuantum > 0 {
+	if r.isSound && r.PostQuantum > 0 {
 		fmt.Fprintf(w, "  post-quantum from seqno %d on: no later secret is under RSA or a curve alone\n", r.PostQuantum)
 	}
 	if r.Floor != "" {
@@ -480,9 +512,8 @@ func (r *auditResult) writeText(w io.Writer) {
 		fmt.Fprintln(w, "  not provable without the ledger secret or a later signature: "+
 			"some fields of the last signature's own entry (--output json lists them)")
 	}
-	if r.Report != nil {
-		r.Report.writeText(w)
-	} else if r.Valid {
+	r.writeChecks(w)
+	if r.Report == nil && r.exitError() == nil {
 		fmt.Fprintln(w, r.conclusion())
 	}
 }
@@ -497,9 +528,7 @@ func (r *auditResult) conclusion() string {
 		signerDescriptions[r.SignedBy])
 	switch {
 	case !r.trusted:
-		return "These files agree with each other. To prove which service wrote them, add --service-cert."
-	case r.EndsEarly != "":
-		return signed + " A later file was left out: rename it as said above, and verify again."
+		return "These files agree with each other. To prove which service wrote them, use --service-cert."
 	case r.CommittedTo == "":
 		return signed + " To prove that they were committed, add --receipt."
 	}
@@ -515,7 +544,7 @@ func (r *auditResult) writeService(w io.Writer) {
 	if r.Fingerprint != "" {
 		fmt.Fprintf(w, "  service fingerprint %s\n", r.Fingerprint)
 	}
-	note := "as the ledger says: `concordat ledger show --node-evidence` verifies the evidence"
+	note := "as the ledger says"
 	switch {
 	case len(r.Platforms) == 0:
 		fmt.Fprintln(w, "  platform unknown: these files record no trusted node")
@@ -540,7 +569,8 @@ func (r *auditResult) writeParts(w io.Writer) {
 	if !r.trusted {
 		fmt.Fprintln(w,
 			"  not checked whose ledger this is: name the service's certificate with --service-cert")
-	} else if r.Valid {
+	} else if r.isSound {
+		fmt.Fprintf(w, "  trusting %s\n", escape.Line(r.Certificate))
 		fmt.Fprintf(w, "  signed last by %s, which vouches for all before it\n",
 			signerDescriptions[r.SignedBy])
 	}

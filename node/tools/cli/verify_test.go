@@ -17,7 +17,7 @@ func TestVerifyPrintsTheCauseFirst(t *testing.T) {
 	args := []string{"ledger", "verify", dir, "--service-cert",
 		fixture.Dir(t, "ccf-services", "solo_js", "common", "service_cert.pem")}
 	runCLI(t, args...).Prints("\n  entries 1 altered, 2 to 172 signed\n")
-	args = append(args[:3:3], "--partial") // without the certificate much more follows
+	args = append(args[:3:3], "--partial", "--untrusted") // without the certificate much more follows
 	got := runCLI(t, args...)
 	fixture.Contains(t, got.Errs, "not valid")
 	lines := strings.Split(got.Out, "\n")

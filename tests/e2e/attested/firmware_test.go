@@ -56,7 +56,7 @@ func TestEveryToolTellsOfAFirmwareOnlyNode(t *testing.T) {
 	}
 	dir, cert := filepath.Join(copyDir, "ledger"), fixture.Save(t, "service.pem", w.Cert())
 	_, out := service.Run(t, "ledger", "verify", dir, "--service-cert", cert)
-	fixture.Contains(t, out, "the ledger is valid",
+	fixture.Contains(t, out, "ledger passed", "nodes failed", // the machines are made up
 		"platform SEV-SNP, firmware-only SEV-SNP (the evidence covers only a cloud's firmware")
 	_, out = service.Run(t, "ledger", "show", dir, "--governance", "--service-cert", cert)
 	fixture.Contains(t, out, "(SEV-SNP, code ", "(firmware-only SEV-SNP, code ")

@@ -38,6 +38,6 @@ func TestThePreviousReleaseReadsABackup(t *testing.T) {
 
 	to.mustRun(t, "restore", cert, restored, "--at-least", run.Last)
 	runReleased("recover", "plan", restored, "--at-least", run.Last)
-	_, out := service.Run(t, "ledger", "verify", filepath.Join(to.name, "ledger"))
+	_, out := service.Run(t, "ledger", "verify", filepath.Join(to.name, "ledger"), "--untrusted")
 	fixture.Contains(t, out, "lacks the newest transactions of its backup")
 }

@@ -19,7 +19,7 @@ import (
 	"concordat/tests/service"
 )
 
-const unchecked = "not the rest of the file"
+const unchecked = "  unproven  "
 
 func runTool(t *testing.T, args ...string) fixture.CommandResult {
 	return fixture.Command(t, args, func(out, errs io.Writer) int {
@@ -73,9 +73,9 @@ func savedForms(receipt []byte) map[string]string {
 		"header of Windows":   inUTF16(header),
 		"header of curl -v":   "< " + header,
 		"broken header":       width.ReplaceAllString(header, "$1\n $2"),
-		"in headers":          ok + header + "\r\n",
+		"headers":             ok + header + "\r\n",
 		"in a redirection":    "HTTP/2 307\r\n\r\n" + ok + header + "\r\ntrue",
-		"in a response":       ok + "\r\n" + string(receipt),
+		"a response":          ok + "\r\n" + string(receipt),
 		"in a body":           `{"paid":7,` + member,
 		"in an app's own ids": `{"signature":"Bob","transaction_id":"INV-7",` + member,
 		"in a large body":     `{"text":"` + strings.Repeat("x", 1<<20) + `",` + member,
@@ -86,20 +86,22 @@ func savedForms(receipt []byte) map[string]string {
 func (e *auditFiles) receiptForms(t *testing.T) {
 	audit := []string{"ledger", "verify", e.ledger, "--service-cert", e.cert}
 	for _, text := range e.sent {
-		e.verify(t, text).Exits(0)
+		e.verify(t, text, "--allow-unproven").Exits(0) // a body has the record's id
 		audit = append(audit, "--receipt", fixture.Save(t, "sent", text))
 	}
-	large := savedForms(e.receipts["json"])["in headers"] + strings.Repeat("x", 17<<20)
+	large := savedForms(e.receipts["json"])["headers"] + strings.Repeat("x", 17<<20)
 	audit = append(audit, "--receipt", fixture.Save(t, "large", large))
 	runTool(t, audit...).Exits(0).Prints("receipts that are of this ledger: 5")
 	for format, good := range e.receipts {
 		forged := savedForms(bytes.Replace(good, []byte("ce:2."), []byte("ce:1."), 1))
 		for name, text := range savedForms(good) {
 			t.Run(format+" "+name, func(t *testing.T) {
-				out := e.verify(t, text).Exits(0).Prints("the service committed transaction").Out
-				fixture.Equal(t, strings.Contains(out, unchecked),
-					strings.HasPrefix(name, "in "), out)
-				e.verify(t, forged[name]).Exits(4).PrintsOnly("")
+				saysMore := strings.HasPrefix(name, "in ")
+				fixture.Equal(t, e.verify(t, text).Code == 4, saysMore)
+				out := e.verify(t, text, "--allow-unproven").Exits(0).
+					Prints("the service committed transaction").Out
+				fixture.Equal(t, strings.Contains(out, unchecked), saysMore, out)
+				e.verify(t, forged[name], "--allow-unproven").Exits(4).PrintsOnly("")
 			})
 		}
 	}
@@ -110,7 +112,7 @@ func (e *auditFiles) falseEnvelopes(t *testing.T) {
 	for _, rest := range []string{
 		asMember(json), asMember(cose), `"signature":1,` + asMember(json), string(json[1:]),
 	} {
-		e.verify(t, `{"paid":7,`+rest).Exits(0).Prints(unchecked)
+		e.verify(t, `{"paid":7,`+rest).Exits(4).PrintsStderr(`the member "paid"`)
 		e.verify(t, `{"transactionId":"9.9",`+rest).Exits(4).PrintsStderr(`names "9.9"`)
 		e.verify(t, `{"applicationClaims":[{"kind":"ClaimDigest","digest":{"protocol":"p","value":"00"}}],`+
 			rest).Exits(4).PrintsStderr("application claims")

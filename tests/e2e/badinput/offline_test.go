@@ -152,7 +152,7 @@ func (e *auditFiles) foreignFiles(t *testing.T) {
 			writeFile(t, dir, file, text)
 		}
 		for _, args := range [][]string{
-			{"ledger", "verify", dir}, {"ledger", "verify", dir, "--service-cert", e.cert, "--output", "json"}, {"ledger", "show", dir}, {"ledger", "show", dir, "--values", "--output", "json"},
+			{"ledger", "verify", dir, "--untrusted"}, {"ledger", "verify", dir, "--service-cert", e.cert, "--output", "json"}, {"ledger", "show", dir}, {"ledger", "show", dir, "--values", "--output", "json"},
 		} {
 			_, errs, code := runOffline(args...)
 			if code != 0 && (errs == "" || len(errs) > 2000) {

@@ -49,7 +49,7 @@ func TestWhatThePreviousReleaseStoredOpens(t *testing.T) {
 	alice.Run("concordat recover start backup --no-start").Exits(0)
 
 	alice.Program, auditor.Program = "", ""
-	alice.Run("concordat ledger verify restored/ledger --service-cert ca_cert.pem --receipt ben.json").
+	alice.Run("concordat ledger verify restored/ledger --service-cert ca_cert.pem --receipt ben.json --at-least none").
 		Exits(0).Prints("post-quantum from seqno 1 on")
 	alice.Run("concordat ledger show restored/ledger --governance --replay --service-cert ca_cert.pem").
 		Exits(0).Prints("reader auditor set", "discrepancies: 0")

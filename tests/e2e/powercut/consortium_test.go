@@ -222,7 +222,8 @@ func (c *consortium) audit() (history string) {
 	c.cut()
 	for _, dir := range []string{alice.Path("node/ledger"), bob.Path("follower/ledger")} {
 		args := dir + " --service-cert " + c.authority
-		alice.Run("concordat ledger verify " + args).Exits(0)
+		// At the cut, Alice's follower may have been ahead of both copies.
+		alice.Run("concordat ledger verify --at-least none " + args).Exits(0)
 		history = alice.Run("concordat ledger show --governance --replay --output json " + args).
 			Exits(0).Out
 	}

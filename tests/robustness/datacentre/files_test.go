@@ -155,10 +155,10 @@ func TestAFollowerGivesItsNodeTheAuthority(t *testing.T) {
 	c.checkValues(carol)
 }
 
-func TestABackupThatIsGoneIsNoOrdinarySuccess(t *testing.T) {
+func TestABackupThatIsGoneFailsItsJob(t *testing.T) {
 	t.Parallel()
 	alice := orgs.Found(t, orgs.By(orgs.New(t, "alice")...))[0]
-	const run, gone = "concordat backup run nas/backup", "THE BACKUP AT nas/backup IS GONE"
+	const run, gone = "concordat backup run nas/backup", "the backup at nas/backup is gone"
 	alice.Run("concordat gov new trigger_ledger_chunk --vote").Exits(0)
 	alice.Run(run).Exits(0).Prints("this backup is new").PrintsNoStderr()
 	for _, name := range []string{"ledger/.DS_Store", "ledger/._ledger_1", "snapshots/Thumbs.db"} {
@@ -172,18 +172,23 @@ func TestABackupThatIsGoneIsNoOrdinarySuccess(t *testing.T) {
 
 	fixture.Check(t, os.RemoveAll(alice.Path("nas")))
 	alice.LoseHome() // so only the node knows the job
-	alice.Run(run).Exits(0).PrintsStderr(gone)
-	alice.Run(run).Exits(0).PrintsNoStderr()
+	for range 2 {
+		alice.Run(run).Exits(5).PrintsStderr(gone)
+	}
 	awaitStatus(t, alice, "was gone from its place")
+	alice.Run("concordat backup retire nas/backup").Exits(0)
+	alice.Run(run).Exits(0).PrintsNoStderr()
 
 	fixture.Check(t, os.RemoveAll(alice.Path("nas")))
 	orgs.CutPower([]*orgs.Org{alice}) // so only the user's note knows it
 	alice.Boot()
 	awaitStatus(t, alice, "no backup has reported")
-	alice.Run(run).Exits(0).PrintsStderr(gone)
+	alice.Run(run).Exits(5).PrintsStderr(gone)
 	awaitStatus(t, alice, "was gone from its place")
 
-	fixture.Check(t, os.RemoveAll(alice.Path("nas")))
-	alice.Run("concordat backup retire nas/backup").Exits(0)
+	// Another user retires it, as for a job under systemd.
+	operator := *alice
+	operator.LoseHome()
+	operator.Run("concordat backup retire nas/backup").Exits(0)
 	alice.Run(run).Exits(0).PrintsNoStderr()
 }

@@ -102,10 +102,17 @@ type Input struct {
 	Exceptions    []string // flags that changed the rules for evidence
 
 	Audit *audit.Report
-	// History and Nodes are of the signed entries. They are needed if Audit is OK.
+	// Lacks says how the ledger falls short of what is known to exist, and Reaches which known
+	// transactions it has.
+	Lacks, Reaches []string
+	// History and Nodes are of the signed entries. They are nil unless the ledger is valid, and
+	// begins with its first entry.
 	History *History
 	Nodes   []Node
 }
+
+// IsLedgerValid reports whether the first check has passed.
+func (in *Input) IsLedgerValid() bool { return in.Audit.OK() && len(in.Lacks) == 0 }
 
 // New returns the report. Of a ledger that does not verify it states only the findings.
 func New(in *Input) (*Report, error) {
@@ -115,7 +122,7 @@ func New(in *Input) (*Report, error) {
 	}
 	r := &Report{
 		Format: format, Verdict: failed, CreatedAt: in.Now.UTC().Truncate(time.Second),
-		Program: in.Program, Checks: []Check{checkLedger(in.Audit)}, Reservations: []string{},
+		Program: in.Program, Checks: []Check{checkLedger(in)}, Reservations: []string{},
 	}
 	for _, c := range certs {
 		r.Certificates = append(r.Certificates,
@@ -124,18 +131,24 @@ func New(in *Input) (*Report, error) {
 	if f := in.Options.Floor; f != nil {
 		r.Floor = &SignedRoot{f.LastSigned.String(), f.Root.Hex()}
 	}
-	if in.Audit.OK() {
+	if in.History != nil {
 		r.addVerifiedLedger(in)
 		return r, nil
 	}
 	for _, name := range []string{"governance", "nodes"} {
-		r.Checks = append(r.Checks,
-			Check{Name: name, Result: notRun, Summary: "This check needs a ledger that verifies."})
+		r.Checks = append(r.Checks, Check{
+			Name: name, Result: notRun, Summary: "This check needs a whole ledger that verifies.",
+		})
 	}
 	r.NotProven = []string{
 		"Anything that these files say about the period, the members or the code. Get another copy of the ledger, and audit that.",
 	}
 	return r, nil
+}
+
+// HasFailure reports whether a check has run, and failed.
+func (r *Report) HasFailure() bool {
+	return slices.ContainsFunc(r.Checks, func(c Check) bool { return c.Result == failed })
 }
 
 func hexDigest(b []byte) string { return ledger.Digest(sha256.Sum256(b)).Hex() }
@@ -162,10 +175,10 @@ func (r *Report) addVerifiedLedger(in *Input) {
 	}
 }
 
-func checkLedger(a *audit.Report) Check {
-	c := Check{Name: LedgerCheck, Result: failed}
+func checkLedger(in *Input) Check {
+	a, c := in.Audit, Check{Name: LedgerCheck, Result: failed}
 	switch {
-	case a.Altered():
+	case a.Altered() || len(in.Lacks) > 0:
 		c.Summary = "The ledger was altered, is incomplete, or is not the one that was expected."
 	case !a.OK():
 		c.Summary = "Nothing wrong was found, but not all that was asked for is proven."
@@ -178,6 +191,7 @@ func checkLedger(a *audit.Report) Check {
 	for _, f := range a.Findings {
 		c.Findings = append(c.Findings, f.String())
 	}
+	c.Findings = append(c.Findings, in.Lacks...)
 	if a.Dropped > 0 {
 		c.Summary += fmt.Sprintf(" Findings that are not listed: %d.", a.Dropped)
 	}
@@ -230,15 +244,11 @@ func (r *Report) addReservations(in *Input) {
 		add("Only a node signed last. Anybody with that node's key could have written the ledger.")
 	}
 	if n := r.Governance.Unproven; n > 0 {
-		add("%s of old releases could not be run again, which only --allow-unproven accepts.",
+		add("%s could not be run again. A report needs --allow-unproven for that.",
 			escape.Plural(n, "decision", "decisions"))
 	}
 	for _, step := range r.Steps {
 		add("Entries may be in the wrong period: %s.", step)
-	}
-	if e := in.Audit.EndsEarly; e != nil {
-		add("The ledger ends early: %s was left out for its name, and seems to continue it.",
-			e.File)
 	}
 }
 

@@ -51,7 +51,6 @@ func TestWhatChangesTheVerdict(t *testing.T) {
 		{func(in *Input) { in.Nodes[0].Weaknesses = []string{"debug"} }, reserved},
 		{func(in *Input) { in.Exceptions = []string{"--allow OutOfDate"} }, reserved},
 		{func(in *Input) { in.Audit.SignedBy = audit.ByNode }, reserved},
-		{func(in *Input) { in.Audit.EndsEarly = &audit.Omitted{} }, reserved},
 		{func(in *Input) { in.Nodes[1].Fault = "forged" }, failed},
 		{func(in *Input) { in.Nodes = nil }, failed},
 	} {

@@ -1,6 +1,7 @@
 package receiptfile
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -59,6 +60,10 @@ func DescribeAnswer(p *proof.Proof, c *answer.Claims) []Fact {
 	} else {
 		facts = append(facts, describeBody("request", c.Request.Type, p.Request)...)
 	}
+	if c.Request.Digest != sha256.Sum256(p.Request) { // a saved response
+		facts = append(facts,
+			Fact{"left out", "the request's body, whose SHA-256 is " + c.Request.Digest.Hex()})
+	}
 	facts = append(facts, describeUnsigned(p.Unsigned(c)))
 	if c.Signature.Size > 0 {
 		facts = append(facts,
@@ -69,6 +74,10 @@ func DescribeAnswer(p *proof.Proof, c *answer.Claims) []Fact {
 		effect = ", and its writes were committed"
 	}
 	facts = append(facts, Fact{"answered", fmt.Sprintf("with status %d%s", c.Status, effect)})
+	if c.Response.Digest != sha256.Sum256(p.Response) {
+		facts = append(facts,
+			Fact{"left out", "the response's body, whose SHA-256 is " + c.Response.Digest.Hex()})
+	}
 	return append(facts, describeBody("response", c.Response.Type, p.Response)...)
 }
 

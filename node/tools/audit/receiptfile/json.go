@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
-	"slices"
 
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/base/textfile"
@@ -12,18 +11,22 @@ import (
 )
 
 // parseJSON reads a JSON receipt, or a response whose member "receipt" has one of either form.
-func parseJSON(text []byte) (*File, error) {
+func parseJSON(text, saved []byte) (*File, error) {
 	text = cutTensors(text)
 	doc, err := jsondoc.Parse(text)
 	if err != nil {
 		_, cause := textfile.DecodeJSON(text)
 		return nil, malformedf("as JSON it fails at %v", cmp.Or(cause, err))
 	}
-	f := &File{
-		Receipt: text, envelope: doc, hasMore: slices.ContainsFunc(doc.Members(), isForeignMember),
+	if countTokens(text) != countTokens(doc.Append(nil)) { // doc keeps only the last of each name
+		return nil, malformedf("a name occurs twice in one object, and only one value can be verified")
 	}
 	inner, signed := doc.Get("receipt"), !doc.Get("signature").IsNull()
 	code, failed := doc.Get("error").Get("code").Str()
+	f := &File{
+		Receipt: text, envelope: doc, saved: saved,
+		isNested: inner.Kind() == jsondoc.Object && (!signed || doc.Get("cert").IsNull()),
+	}
 	switch {
 	case signed && !doc.Get("cert").IsNull(): // the receipt itself
 	case inner.Kind() == jsondoc.String:
@@ -39,6 +42,15 @@ func parseJSON(text []byte) (*File, error) {
 	return f, nil
 }
 
+func countTokens(text []byte) (n int) {
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.UseNumber()
+	for _, err := d.Token(); err == nil; _, err = d.Token() {
+		n++
+	}
+	return n
+}
+
 func parseCOSEMember(doc jsondoc.Value) (*File, error) {
 	text, _ := doc.Get("receipt").Str()
 	message, err := decodeBase64(text)
@@ -50,18 +62,9 @@ func parseCOSEMember(doc jsondoc.Value) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.envelope, f.hasMore = doc, true
+	f.envelope, f.isNested = doc, true
 	return f, nil
 }
-
-// receiptMembers are the members of a JSON receipt, as nodes, scripts and Azure name them.
-var receiptMembers = []string{
-	"ca_endorsement", "cert", "cosignatures", "is_signature_transaction", "leaf",
-	"leaf_components", "leafComponents", "node_id", "nodeId", "proof", "root_hex",
-	"service_endorsements", "serviceEndorsements", "signature",
-}
-
-func isForeignMember(m jsondoc.Member) bool { return !slices.Contains(receiptMembers, m.Name) }
 
 // cutTensors returns the JSON of a model's answer that binary data follows. It returns any other
 // text whole, so that a second receipt in a file is an error.

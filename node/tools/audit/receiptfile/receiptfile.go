@@ -1,5 +1,6 @@
 // Package receiptfile finds the receipt in a file, in any form in which a node sends one and people
-// save it. It verifies no signature. Nodes read only bare receipts, so this is not trusted code.
+// save it, and judges the rest of the file by it. It verifies no signature itself. Nodes read only
+// bare receipts, so this is not trusted code.
 package receiptfile
 
 import (
@@ -22,12 +23,17 @@ const MaxSize = 64 << 20
 type File struct {
 	// Receipt is what receipt.Verify takes: JSON, COSE or a transparent statement.
 	Receipt []byte
-	// Proof is set for the file of a provable answer.
+	// Proof is set for the file of a provable answer, and for a saved response that has its claims.
+	// The latter has no Request.
 	Proof *proof.Proof
 	// envelope is the JSON that has the receipt, or null.
 	envelope jsondoc.Value
-	// hasMore: the file says more than the receipt does.
-	hasMore bool
+	// isNested: the receipt is the envelope's member "receipt", and not the envelope itself.
+	isNested bool
+	// saved is the envelope as it was saved, with any binary tensors.
+	saved []byte
+	// response is nil unless the file is a saved response, or some of its headers.
+	response *response
 }
 
 // Parse reads a file. Each error is a receipt.ErrMalformed that names the cause, or a
@@ -48,13 +54,6 @@ func Parse(b []byte) (*File, error) {
 	return parseBody(b)
 }
 
-// CheckEnvelope compares the rest of the file with the verdict on its receipt. It notes in the
-// verdict what of that is proven.
-func (f *File) CheckEnvelope(v *receipt.Verdict) error {
-	v.Wrapped = v.Wrapped || f.hasMore
-	return receipt.CheckEnvelope(f.envelope, v)
-}
-
 const blanks = " \t\r\n"
 
 func malformedf(format string, args ...any) error {
@@ -67,7 +66,7 @@ func parseBody(b []byte) (*File, error) {
 		return parseCOSE(b)
 	}
 	if text, ok := receipt.JSON(b); ok {
-		return parseJSON(text)
+		return parseJSON(text, b)
 	}
 	text, _ := textfile.Decode(b) // explainUnknownForm names the cause
 	decoded, err := decodeBase64(string(text))
@@ -79,7 +78,7 @@ func parseBody(b []byte) (*File, error) {
 	case isCOSE(decoded):
 		return parseCOSE(decoded)
 	}
-	return parseJSON(decoded)
+	return parseJSON(decoded, decoded)
 }
 
 var toURLAlphabet = strings.NewReplacer("+", "-", "/", "_", " ", "", "\t", "", "\u00a0", "")

@@ -37,6 +37,14 @@ func TestASignatureMayEndLikeALine(t *testing.T) {
 	}
 }
 
+func TestANameMayNotOccurTwice(t *testing.T) {
+	member := `"receipt":"` + base64.StdEncoding.EncodeToString(coseReceipt(t)) + `"}`
+	fixture.Must(Parse([]byte(`{ "a": {"b": 1.50}, "b": "\u00fc", ` + member)))(t)
+	for _, twice := range []string{`{"a":1,"a":2,`, `{"a":[{"b":1,"\u0062":2}],`} {
+		fixture.Fails(t, fixture.Err(Parse([]byte(twice+member))), "occurs twice")
+	}
+}
+
 func FuzzParse(f *testing.F) {
 	message := coseReceipt(f)
 	encoded := base64.StdEncoding.EncodeToString(message)

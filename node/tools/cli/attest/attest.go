@@ -10,12 +10,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/governance/snpfloor"
 	"concordat/node/attest"
 	"concordat/node/attest/azure"
 	"concordat/node/attest/snp"
-	"concordat/node/cluster/membership"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/enclave/nodeevidence"
 )
 
 type app struct{ *cmdutil.App }
@@ -46,6 +45,8 @@ type claimsView struct {
 	UVM         *uvmClaims     `json:"uvm,omitempty"`
 	// FirmwareOnly means that the measurement is known not to cover the program.
 	FirmwareOnly bool `json:"firmware_only,omitempty"`
+
+	weaknesses []string
 }
 
 type tcbClaims struct {
@@ -77,6 +78,7 @@ func newClaimsView(c *attest.Claims) *claimsView {
 	out := &claimsView{
 		Format: c.Format, Measurement: c.Measurement, HostData: c.HostData, Debug: c.Debug,
 		Status: c.Status, Advisories: c.Advisories, FirmwareOnly: c.FirmwareOnly,
+		weaknesses: nodeevidence.Weaknesses(c),
 	}
 	if c.ReportData != [64]byte{} { // an endorsement alone has none
 		out.ReportData = fmt.Sprintf("%x", c.ReportData)
@@ -85,9 +87,7 @@ func newClaimsView(c *attest.Claims) *claimsView {
 		out.Expires = &c.Expires
 	}
 	if t := c.TCB; t != nil {
-		version, _ := membership.TCBVersion(t) // an unknown processor has no bulletins
-		flaws := append(membership.FirmwareFlaws(c), snpfloor.UnfixedLater(t.CPUID, version)...)
-		out.TCB = &tcbClaims{t.CPUID, t.Version, t.Launch, flaws}
+		out.TCB = &tcbClaims{t.CPUID, t.Version, t.Launch, nodeevidence.FirmwareFlaws(c)}
 	}
 	if e := c.Enclave; e != nil {
 		out.Enclave = &enclaveClaims{e.Signer, e.ProductID, e.SVN}

@@ -9,11 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"concordat/ledger"
+	"concordat/ledger/chunk"
 	"concordat/node/attest"
 	"concordat/node/attest/snp"
 	"concordat/node/attest/virtual"
 	"concordat/node/client/attested"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/enclave/nodeevidence"
 	"concordat/tests/fixture"
 	"concordat/tests/processor"
 )
@@ -162,7 +165,7 @@ func TestNodesOfRecordedLedgers(t *testing.T) {
 		if allow {
 			p.Allow = []string{attested.AllowVirtual}
 		}
-		err := recordedNodes(t).Print(a, p)
+		err := PrintNodes(a, recordedNodes(t), p)
 		var nodes []NodeVerdict
 		if json.Unmarshal(out.Bytes(), &nodes) != nil || len(nodes) < 3 {
 			t.Fatalf("%d nodes, %v: %s", len(nodes), err, out.String())
@@ -181,4 +184,13 @@ func TestNodesOfRecordedLedgers(t *testing.T) {
 			t.Errorf("allowed %v: %v", allow, err)
 		}
 	}
+}
+
+func recordedNodes(t *testing.T) nodeevidence.LedgerNodes {
+	nodes := nodeevidence.LedgerNodes{}
+	d := fixture.Must(chunk.OpenDir(fixture.Dir(t, "ccf-services", "trio_log", "ledger")))(t)
+	fixture.Check(t, d.WalkParsed(1, func(e *ledger.Entry, _ chunk.Item) error {
+		return nodes.AddEntry(e)
+	}))
+	return nodes
 }

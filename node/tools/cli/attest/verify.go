@@ -309,7 +309,7 @@ func (s *verifiedService) conclusion(hadPin bool) string {
 		lines = []string{"The nodes' evidence verifies. It says which code they run, not that you can trust that code."}
 	}
 	for _, n := range s.Nodes {
-		for _, weakness := range n.Weaknesses() {
+		for _, weakness := range n.weaknesses {
 			if line := "But " + escape.Line(weakness) + "."; !slices.Contains(lines, line) {
 				lines = append(lines, line)
 			}

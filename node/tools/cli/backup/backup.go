@@ -66,7 +66,8 @@ func (a app) runCmd() *cobra.Command {
 			"to the service, with the key of your follower or member. Without such a key it warns.\n\n" +
 			"The last lines say what the backup lacks. The exit code is 5 if the run could not copy the present, or cannot tell, as\n" +
 			"when the node knows no primary. With --max-missing or --max-age, it is 5 if the backup lacks more than they allow. The\n" +
-			"very last line names the newest snapshot, or says how to get one. While backup verify knows of damage, the exit code is 4.\n\n" + targetHelp,
+			"very last line names the newest snapshot, or says how to get one. While backup verify knows of damage, the exit code is 4.\n\n" +
+			"If the place is empty after an earlier run, nothing is written and the exit code is 5, until backup retire is run.\n\n" + targetHelp,
 		Example: "  concordat backup run /mnt/backup --ledger ledger --snapshots snapshots --service-cert service_cert.pem\n" +
 			"  concordat backup run s3://backups/banking --s3-endpoint https://s3.example:9000 --url https://127.0.0.1:8000 --max-age 24h",
 		Args: cmdutil.ExactArgs(1, "the location of the backup"),
@@ -127,9 +128,11 @@ func (a app) runBackup(c *cobra.Command, f *runFlags, target string) error {
 	if err != nil {
 		return err
 	}
-	note, isNew := a.findRunNote(reporter.label), backup.IsEmpty(ctx, to)
+	isNew := backup.IsEmpty(ctx, to)
 	if isNew {
-		a.reportEmptyPlace(a.WithUnlockedKeys(ctx, c), reporter, note, target)
+		if err := a.checkEmptyPlace(a.WithUnlockedKeys(ctx, c), reporter, target); err != nil {
+			return err
+		}
 	}
 	if lacksKeyring(ctx, to) {
 		reporter.announce(ctx)
@@ -151,7 +154,7 @@ func (a app) runBackup(c *cobra.Command, f *runFlags, target string) error {
 	if err != nil {
 		return err
 	}
-	note.write()
+	a.BackupNotes().Write(j.NewNote(ctx, r, reporter.place, reporter.label))
 	reporter.reportEnd(a.WithUnlockedKeys(ctx, c), r.Last.Seqno)
 	return a.printRun(f, target, r, isNew)
 }
@@ -288,7 +291,7 @@ type verifyFlags struct {
 func (f *verifyFlags) addFlags(c *cobra.Command, env func(string) string) {
 	f.target.addFlags(c, env, &f.cert)
 	c.Flags().StringVar(&f.atLeast, "at-least", "",
-		"what is known to be committed: "+cmdutil.AtLeastValues+". The backup must hold its newest transaction")
+		"what is known to be committed: "+cmdutil.AtLeastValues+". The backup must hold its newest transaction. The default is the end of your last run there; none does without")
 	cmdutil.UseProfile(c)
 }
 
@@ -298,14 +301,14 @@ func (a app) verifyCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "verify PLACE",
 		Short: "Read a backup and audit all of it",
-		Long: "Audits the ledger from the first entry on, as ledger verify does, and every snapshot, and compares them with\n" +
+		Long: "Verifies every digest and signature of the ledger from the first entry on, and every snapshot, and compares them with\n" +
 			"backup.json. A backup whose last files are missing is refused. Exit code 4 means that the backup was altered or is\n" +
 			"incomplete. PLACE may also be the folder of a follower, whose ledger must then reach to the root that it remembers.\n\n" +
 			"It lists each damaged or missing file with its cost, and notes it in the backup's damage.json for backup run and backup\n" +
 			"serve. With --repair-from it replaces such a file by a verified one, and moves the old bytes to the folder damaged.\n" +
 			"With --every it stays, and reads the backup again and again, slowly.\n\n" +
-			"Anybody who can write to the backup can replace all of it by an older state, which is valid in itself. --at-least\n" +
-			"names a transaction that must be there, for instance the last one that backup run printed.\n\n" + targetHelp,
+			"Anybody who can write to the backup can replace all of it by an older state. So it must reach as far as after your\n" +
+			"last backup run. If another user or machine runs the backup, give --at-least the last transaction that it printed.\n\n" + targetHelp,
 		Example: "  concordat backup verify /mnt/backup --service-cert service_cert.pem --at-least 2.4711\n" +
 			"  concordat backup verify /mnt/backup --every 24h --repair-from https://127.0.0.1:8000 --repair-from follower",
 		Args: cmdutil.ExactArgs(1, "the location of the backup"),
@@ -363,6 +366,9 @@ func (a app) restoreCmd() *cobra.Command {
 			return a.runVerification(c.Context(), &f, args[0],
 				func(ctx context.Context, k *backup.Check) (*verifyReport, error) {
 					v, err := k.Restore(ctx, args[1])
+					if v != nil && !v.Recoverable.IsZero() {
+						a.BackupNotes().Write(k.NewRestoreNote(v, args[1]))
+					}
 					return newVerifyReport(args[0], args[1], v), err
 				})
 		},
@@ -374,6 +380,10 @@ func (a app) restoreCmd() *cobra.Command {
 func (a app) runVerification(ctx context.Context, f *verifyFlags, target string,
 	verify func(context.Context, *backup.Check) (*verifyReport, error)) error {
 	atLeast, err := cmdutil.ReadAtLeastID(f.atLeast)
+	var lastRun *backup.Note // read before the backup, which a run may extend meanwhile
+	if f.atLeast == "" {
+		lastRun, err = a.BackupNotes().Find(f.target.locate(target))
+	}
 	if err != nil {
 		return err
 	}
@@ -396,6 +406,9 @@ func (a app) runVerification(ctx context.Context, f *verifyFlags, target string,
 		From: from, Staging: staging, ServiceCert: cert, NodeSignatures: f.target.nodeSignatures,
 		AtLeast: atLeast, OnProgress: a.progressPrinter("verified"), Pacer: f.pacer,
 	})
+	if err == nil {
+		err = lastRun.CheckReached(out.verdict)
+	}
 	if err == nil || out != nil && !out.Valid {
 		a.Warn(out.verdict.Warnings...)
 		err = errors.Join(err, a.Print(out, out.writeText))

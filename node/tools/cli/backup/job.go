@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,6 +18,7 @@ import (
 	"concordat/ledger/base/dial"
 	"concordat/node/client"
 	"concordat/node/nodeapi"
+	"concordat/node/storage/scrub"
 )
 
 // jobReportTimeout is the longest that a silent node delays a run.
@@ -28,6 +30,27 @@ func (r *reporter) reportEnd(ctx context.Context, last ledger.Seqno) {
 
 func (r *reporter) retireJob(ctx context.Context) (wasKnown bool) {
 	return r.reportJob(ctx, url.Values{"retired": {"true"}})
+}
+
+// isRetired reports whether a node knows that the organisation has retired this backup.
+func (r *reporter) isRetired(ctx context.Context) bool {
+	service, err := client.New(client.Options{URL: r.urls, ServiceCert: r.cert})
+	if err != nil {
+		return false
+	}
+	defer service.Close()
+	ctx, cancel := context.WithTimeout(ctx, keyringReportTimeout)
+	defer cancel()
+	var storage struct{ Nodes []scrub.Report }
+	_ = service.GetJSON(ctx, "/node/network/storage", &storage) // silence retires nothing
+	own := scrub.BackupJob{MemberID: r.member, Label: r.label}
+	for _, node := range storage.Nodes {
+		if i := slices.IndexFunc(node.BackupJobs, own.IsSameJob); i >= 0 &&
+			node.BackupJobs[i].IsRetired {
+			return true
+		}
+	}
+	return false
 }
 
 // reportJob tells all nodes at once. It serves only monitoring, so a failure is no error: CCF's

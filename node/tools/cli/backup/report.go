@@ -40,6 +40,8 @@ type reporter struct {
 	// label names the backup on the ledger. Its default must never change: erasures would wait for
 	// the report under the former label.
 	label string
+	// place is the same text for each way to name the backup's location.
+	place string
 	// member is that of the profile, "" without one.
 	member string
 	// isAnnounced: it has reported a file before the backup had any.
@@ -61,9 +63,9 @@ func (f *runFlags) newReporter(c *cobra.Command, target string,
 		own, _ := cmdutil.CredentialReader(c).ReadCert(p.MemberCert) // a backup needs none
 		r.member, _ = client.MemberIDOf(own)
 	}
-	place := f.target.locate(target)
+	r.place = f.target.locate(target)
 	r.label = cmp.Or(f.label, fmt.Sprintf("%.40s-%.4x",
-		notInLabel.ReplaceAllString(filepath.Base(place), "_"), sha256.Sum256([]byte(place))))
+		notInLabel.ReplaceAllString(filepath.Base(r.place), "_"), sha256.Sum256([]byte(r.place))))
 	if err := keyring.ValidateLabel(r.label); err != nil {
 		return nil, cmdutil.Usagef("--label: %w", err)
 	}

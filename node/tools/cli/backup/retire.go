@@ -21,7 +21,8 @@ func (a app) retireCmd() *cobra.Command {
 		Long: "The command status names each backup that has stopped. The service also records which files of the keyring a backup has\n" +
 			"reported, and completes no later erasure until those are gone. If you will not run a backup again, delete its folder\n" +
 			"keyring, if it has one, and run this command with your organisation's profile.\n" +
-			"Name the backup as its runs did, or only by the --label that status shows. The command deletes nothing.\n\n" + targetHelp,
+			"Name the backup as its runs did, or only by the --label that status shows. The command deletes no backup.\n" +
+			"Also run it if a backup is lost: backup run begins a new one at that place only afterwards.\n\n" + targetHelp,
 		Example: "  concordat backup retire /mnt/backup --url https://127.0.0.1:8000",
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 && f.label != "" {
@@ -73,21 +74,28 @@ func (a app) retireBackup(c *cobra.Command, f *runFlags, target string) error {
 	if err != nil {
 		return err
 	}
-	if f.url == "" {
-		return cmdutil.Usagef("name a node of the service: --url")
+	if f.url != "" {
+		f.url = cmdutil.CurrentURL(c.Context(), c, f.url, cert)
 	}
-	f.url = cmdutil.CurrentURL(c.Context(), c, f.url, cert)
 	reporter, err := f.newReporter(c, target, cert)
 	if err != nil {
 		return err
 	}
 	name := cmp.Or(target, f.label)
 	outcome := "the nodes no longer wait for " + name
-	a.findRunNote(reporter.label).remove()
-	wasJob := reporter.retireJob(c.Context())
+	hadRun, err := a.BackupNotes().Forget(reporter.place, reporter.label)
+	switch {
+	case err != nil:
+		return err
+	case f.url == "" && !hadRun:
+		return cmdutil.Usagef("name a node of the service: --url")
+	}
+	wasJob := reporter.retireJob(c.Context()) || hadRun
 	err = reporter.report(c.Context(), nil)
 	wasKnown := wasJob || reporter.last.WasKnown
 	switch {
+	case errors.Is(err, errNoAddress):
+		outcome = "this user no longer expects " + name + "; without --url no node was told"
 	case errors.Is(err, errNoErasure) && wasJob:
 	case errors.Is(err, errNoKey):
 		a.Warn("the command withdraws no organisation's report, since " + err.Error())

@@ -16,6 +16,9 @@ import (
 // AtLeastValues says in help what the flag --at-least takes.
 const AtLeastValues = "a transaction's id, a follower's folder or root file, a shared folder of roots, or the folder of a backup"
 
+// noneKnown is the value of --at-least that does without what the folder or profile knows.
+const noneKnown = "none"
+
 // ReadAtLeast reads a value of --at-least. It returns the transaction that the value or its backup
 // names, and the roots of followers that it has. It returns neither for an empty value.
 func ReadAtLeast(known string) (ledger.TxID, []*witness.Root, error) {
@@ -46,6 +49,9 @@ func ReadAtLeast(known string) (ledger.TxID, []*witness.Root, error) {
 // it. Those of different services, or a backup and a root, may be of different histories, so that
 // none stands for the others.
 func ReadAtLeastID(known string) (ledger.TxID, error) {
+	if known == noneKnown {
+		return ledger.TxID{}, nil
+	}
 	id, roots, err := ReadAtLeast(known)
 	hasBackup := !id.IsZero()
 	for _, c := range listCheckpoints(roots) {

@@ -30,7 +30,7 @@ const (
 	ExitUsage    = 2
 	ExitNotReady = 3 // not ready, or not committed
 	ExitRefused  = 4 // verification failed
-	ExitBehind   = 5 // a backup lacks more than it may
+	ExitBehind   = 5 // a backup is gone, or lacks more than it may
 )
 
 // Stdio has the input and output of a command, so that tests can run it in process.

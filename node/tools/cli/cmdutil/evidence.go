@@ -81,6 +81,18 @@ func (p *EvidenceFlags) Policy(now func() time.Time) (policy attested.Policy, er
 	}, err
 }
 
+// PastPolicy is Policy for the evidence on a ledger. It has a clock only with --at.
+func (p *EvidenceFlags) PastPolicy() (attested.Policy, error) {
+	if err := p.Validate(); err != nil {
+		return attested.Policy{}, err
+	}
+	policy, err := p.Policy(nil)
+	if p.At == "" {
+		policy.Now = nil
+	}
+	return policy, err
+}
+
 // ExplainUnknownWord makes a usage error of an error about a word of --allow.
 func ExplainUnknownWord(err error) error {
 	if word, ok := errors.AsType[attested.UnknownWordError](err); ok {

@@ -175,7 +175,7 @@ const lossShownFor = 7 * 24 * time.Hour
 // judgeLoss tells of a backup whose job has found its place empty.
 func (s *Summary) judgeLoss(name string, lostAt int64, now time.Time) {
 	if age := max(now.Sub(time.Unix(lostAt, 0)), 0); lostAt != 0 && age <= lossShownFor {
-		problem := name + " was gone from its place " + formatAge(age) + " ago, and began anew"
+		problem := name + " was gone from its place " + formatAge(age) + " ago"
 		s.report(Notice, problem)
 		s.Repairs = append(s.Repairs,
 			problem+": check that its disk is mounted, and that nothing removes its files")

@@ -3,6 +3,7 @@
 package backup
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/hex"
@@ -17,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/sealed"
 	"concordat/ledger/snapshot"
@@ -170,7 +172,26 @@ func IsEmpty(ctx context.Context, s Store) bool {
 		return false
 	}
 	chunks, err := s.List(ctx, ledgerFolder)
-	return err == nil && len(chunks) == 0
+	return err == nil && len(chunks) == 0 && !hasFirstTail(ctx, s)
+}
+
+// hasFirstTail reports whether the tail begins the ledger, so that it is a whole backup.
+func hasFirstTail(ctx context.Context, s Store) bool {
+	in, err := s.Open(ctx, tailName)
+	if err != nil {
+		return false
+	}
+	defer in.Close()
+	var raw bytes.Buffer
+	if _, err := io.CopyN(&raw, in, ledger.HeaderSize); err != nil {
+		return false
+	}
+	h, err := ledger.ParseHeader(raw.Bytes())
+	if err == nil {
+		_, err = io.CopyN(&raw, in, int64(h.Total())-ledger.HeaderSize)
+	}
+	var e ledger.Entry
+	return err == nil && e.Parse(raw.Bytes()) == nil && e.Seqno == 1
 }
 
 // hashObject reads an object, and returns its SHA-256 in hex.

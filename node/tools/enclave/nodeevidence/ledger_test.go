@@ -1,4 +1,4 @@
-package attest
+package nodeevidence
 
 import (
 	"encoding/hex"
@@ -10,7 +10,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
 	"concordat/node/attest/dcap"
-	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/client/attested"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )
@@ -30,15 +30,15 @@ func TestANodeTrustedSinceYesterday(t *testing.T) {
 			Format: tables.QuoteTDX, Quote: q, Endorsements: fixture.Read(t,
 				"attestation", "tdx/quote_v5.collateral.bin"),
 		}}}
-	p := &cmdutil.EvidenceFlags{Allow: []string{"OutOfDate"}}
-	s, err := verifyLedgerNode(p, hex.EncodeToString(parsed.ReportData[:32]), n)
+	p := attested.Policy{Allow: []string{"OutOfDate"}}
+	s, err := n.verify(p, hex.EncodeToString(parsed.ReportData[:32]))
 	fixture.Check(t, err)
-	if !s.Valid {
-		t.Errorf("good evidence of a node that members trusted the usual way: %s", s.Reason)
+	if s.IsRefused() {
+		t.Errorf("good evidence of a node that members trusted the usual way: %s", s.Err)
 	}
-	p.At = joined.Format(time.RFC3339)
-	if s, err = verifyLedgerNode(p, hex.EncodeToString(parsed.ReportData[:32]), n); err != nil ||
-		!s.Valid {
+	p.Now = func() time.Time { return joined }
+	if s, err = n.verify(p, hex.EncodeToString(parsed.ReportData[:32])); err != nil ||
+		s.IsRefused() {
 		t.Errorf("at the time that it joined: %+v, %v", s, err)
 	}
 }
@@ -51,14 +51,14 @@ func TestANodeThatNoSignatureFollows(t *testing.T) {
 		Format: tables.QuoteTDX, Quote: q,
 		Endorsements: fixture.Read(t, "attestation", "tdx/quote_v5.collateral.bin"),
 	}}}
-	p := &cmdutil.EvidenceFlags{Allow: []string{"OutOfDate"}}
+	p := attested.Policy{Allow: []string{"OutOfDate"}}
 	// forty minutes after Intel issued the collateral
 	started := time.Date(2026, 6, 12, 23, 0, 0, 0, time.UTC)
 	for early, want := range map[time.Duration]bool{0: true, time.Hour: true,
 		2 * time.Hour: false} {
 		n.cert = pki.Service(t, keys.ValidForDays(started.Add(-early), 1)).PEM
-		s := fixture.Must(verifyLedgerNode(p, id, n))(t)
-		fixture.Equal(t, s.Valid, want, early, s.Reason)
+		s := fixture.Must(n.verify(p, id))(t)
+		fixture.Equal(t, !s.IsRefused(), want, early, s.Err)
 		fixture.Equal(t, s.At.Equal(started), want, early, s.At)
 	}
 }
