@@ -112,6 +112,10 @@ func (v *inventory) nameRelease() string {
 	return release
 }
 
+// IsDefault reports whether a text has nothing but files of this program or of a release, as their
+// default constitutions do.
+func IsDefault(text string) bool { return findFiles(text).isDefault }
+
 // Name says whether a constitution is the default of this program or of a release.
 func Name(text string) string {
 	v := findFiles(text)

@@ -91,7 +91,9 @@ type Event struct {
 	// Owners has the organisations' names for the nodes whose rows change, by the nodes' ids.
 	Owners map[string]string `json:"owners,omitempty"`
 	// Replayed: the scripts were run again.
-	Replayed      bool     `json:"replayed,omitempty"`
+	Replayed bool `json:"replayed,omitempty"`
+	// NotRun: the entry decides a proposal under a constitution that this program does not run.
+	NotRun        bool     `json:"not_run,omitempty"`
 	Remarks       []string `json:"remarks,omitempty"`
 	Discrepancies []string `json:"discrepancies,omitempty"`
 	// Sentences describe the event to a person: "member2 was removed by 2 of 3 votes".
@@ -152,7 +154,10 @@ type Summary struct {
 	Replayed  int            `json:"requests_replayed"`
 	// Roots counts the roots that members recorded. Only a wrong one is an event.
 	Roots int `json:"roots_of_members,omitempty"`
-	// Unproven counts decisions of old releases that could not be run again to the end.
+	// NotRun counts the events with Event.NotRun.
+	NotRun int `json:"decisions_of_a_constitution_not_run,omitempty"`
+	// Unproven counts decisions that could not be run again to the end: those of old releases, and
+	// those that depend on a script that this program does not run.
 	Unproven      int `json:"decisions_not_run_again,omitempty"`
 	Discrepancies int `json:"discrepancies_found"`
 }

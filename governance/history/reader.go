@@ -137,6 +137,9 @@ func (r *Reader) countEvent(ev *Event) {
 	if ev.Replayed {
 		s.Replayed++
 	}
+	if ev.NotRun {
+		s.NotRun++
+	}
 	switch ev.Signature {
 	case Verified:
 		s.Requests++

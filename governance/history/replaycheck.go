@@ -124,6 +124,10 @@ func (x *entryCheck) runReplay(c *proposalChange, q ReplayRequest) ReplayResult 
 		return a
 	case x.ctx.Err() != nil:
 		x.abortErr = x.ctx.Err()
+	case errors.Is(err, ErrNotRun):
+		x.addRemark("%v", ErrNotRun)
+		x.event.NotRun = c.after.State != tables.Open
+		x.countUnproven(c)
 	case errors.Is(err, ErrNoVerdict):
 		x.abortErr = fmt.Errorf("transaction %v: %w", x.id, err)
 	default:
@@ -202,11 +206,12 @@ func (x *entryCheck) compareOutcome(c *proposalChange, a ReplayResult) {
 			shortID(voter), ifElse(a.State == tables.Open, "leave the proposal open",
 				"decide alone"))
 	}
+	x.remarkOnBallotsNotRun(c, a.NotRun)
 	for _, voter := range slices.Sorted(maps.Keys(c.after.Ballots)) {
 		was, is := ballotOutcome(voter, c.after.FinalVotes, c.after.VoteFailures),
 			ballotOutcome(voter, a.Votes, a.Failures)
 		if x.event.Kind == Ballot && voter == x.event.MemberID && x.event.Vote == "" &&
-			!slices.Contains(a.Unrepeated, voter) {
+			!slices.Contains(a.Unrepeated, voter) && !slices.Contains(a.NotRun, voter) {
 			x.event.Vote = is
 		}
 		if c.after.State != tables.Open && was != is {
@@ -222,6 +227,18 @@ func (x *entryCheck) compareOutcome(c *proposalChange, a ReplayResult) {
 		return
 	}
 	x.compareSecrets(a)
+}
+
+// remarkOnBallotsNotRun names the ballots that count as recorded. A yes among them may have
+// decided.
+func (x *entryCheck) remarkOnBallotsNotRun(c *proposalChange, voters []string) {
+	for _, voter := range voters {
+		x.addRemark("the ballot of member %s is a script, and counts as recorded: this program's JavaScript engine is not confined, so it does not run that script",
+			shortID(voter))
+	}
+	if slices.ContainsFunc(voters, func(voter string) bool { return c.after.FinalVotes[voter] }) {
+		x.countUnproven(c)
+	}
 }
 
 // compareSecrets compares what only a node can write with what the proposal asks of it.

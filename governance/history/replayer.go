@@ -14,6 +14,9 @@ import (
 // nothing about the ledger.
 var ErrNoVerdict = errors.New("this machine lacked the time or the memory to run the scripts of an entry again: try again when it has less to do")
 
+// ErrNotRun: this program does not run the constitution in force.
+var ErrNotRun = errors.New("not run again: this program's JavaScript engine is not confined, so it runs no constitution but the default")
+
 // ReplayRequest asks a Replayer what the scripts decide about a proposal.
 type ReplayRequest struct {
 	// Tx sees the state on which the request was made. Writes to it are dropped.
@@ -49,6 +52,8 @@ type ReplayResult struct {
 	Failures    map[string]tables.ScriptFailure
 	// Unrepeated are the members whose ballots cannot be repeated. State does not depend on them.
 	Unrepeated []string
+	// NotRun are the members whose ballots this program does not run. They count as recorded.
+	NotRun []string
 	// Assumed: a script needed an input that the entry does not record.
 	Assumed bool
 	// GeneratedKey: Writes may depend on a secret key, which was another one on the node.

@@ -208,6 +208,12 @@ func (e *compileError) Error() string {
 // six times what an idle core takes.
 const compileTimePerByte = time.Microsecond
 
+// skipsCheck reports whether a replay takes the node's word that a source compiles, because this
+// process may not compile it. The replay still compares all other effects of the proposal.
+func (c *callState) skipsCheck(source []byte) bool {
+	return c.host.Record != nil && c.host.Record.Replay && runtime.Refuses(source)
+}
+
 // compileAll compiles in an interpreter of its own, without other globals.
 func compileAll(caller *runtime.Isolate, c *callState) error {
 	var names []string
@@ -218,6 +224,9 @@ func compileAll(caller *runtime.Isolate, c *callState) error {
 		extraTime += time.Duration(len(v)) * compileTimePerByte
 		return true
 	})
+	if slices.ContainsFunc(names, func(name string) bool { return c.skipsCheck(sources[name]) }) {
+		return nil
+	}
 	var compiled map[string][]byte
 	err := caller.WithClockPaused(func() error {
 		return runInNestedIsolate(caller, extraTime, func(i *runtime.Isolate) (err error) {
@@ -433,6 +442,9 @@ func validateConstitution(i *runtime.Isolate, _ runtime.Value, args []runtime.Va
 	}
 	if text == "" {
 		return i.Throw(runtime.TypeError, "constitution is empty")
+	}
+	if owningInterpreter(i).call.skipsCheck([]byte(text)) {
+		return runtime.True
 	}
 	errText := ""
 	err := runInNestedIsolate(i, 0, func(b *runtime.Isolate) error {

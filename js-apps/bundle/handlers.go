@@ -12,6 +12,7 @@ import (
 	"unicode"
 
 	"concordat/js-apps/api"
+	"concordat/js-apps/runtime"
 	"concordat/ledger/kv"
 )
 
@@ -36,6 +37,9 @@ func (b *Bundle) checkHandlers(ctx context.Context, mustLoad bool) (warnings []s
 		return nil, withFileName(metadataFile, err)
 	}
 	warnings = CheckProperties(b.Metadata)
+	if slices.ContainsFunc(b.Modules, func(m Module) bool { return runtime.Refuses(m.Module) }) {
+		return warnings, runtime.ErrForeign
+	}
 	l := newLoader(b)
 	defer l.close()
 	searchedForLocales := map[string]bool{}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"concordat/js-apps/api"
+	"concordat/js-apps/runtime"
 	"concordat/ledger/base/foreign"
 	"concordat/ledger/base/textfile"
 )
@@ -183,6 +184,9 @@ func compileModules(modules []Module) error {
 	limits := api.DefaultLimits
 	limits.Time = compileTimeout
 	_, err := api.Compile(context.Background(), sources, limits)
+	if errors.Is(err, runtime.ErrForeign) { // the bundle can still be read and compared
+		return nil
+	}
 	return err
 }
 

@@ -132,6 +132,9 @@ func (i *Isolate) Eval(name, source string) Value {
 }
 
 func (i *Isolate) evalSource(name string, source []byte, flags int32) Value {
+	if Refuses(source) {
+		i.end(ErrForeign)
+	}
 	cname := i.newCString(name)
 	if cname == 0 {
 		return Exception

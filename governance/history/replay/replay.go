@@ -11,13 +11,18 @@
 package replay
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"maps"
+	"slices"
 
 	"concordat/governance"
 	"concordat/governance/history"
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
+	"concordat/js-apps/runtime"
 	"concordat/ledger/base/jsondoc"
 )
 
@@ -38,6 +43,10 @@ func (r *Replayer) Close() { r.engine.Scripts.(*api.Scripts).Close() }
 // Replay implements history.Replayer.
 func (r *Replayer) Replay(ctx context.Context,
 	q history.ReplayRequest) (history.ReplayResult, error) {
+	if text, _, _ := tables.ConstitutionText.Get(q.Tx); runtime.Refuses(text) {
+		return history.ReplayResult{}, history.ErrNotRun
+	}
+	notRun := replaceRefusedBallots(&q)
 	node := &recordedNode{tx: q.Tx, ws: q.Recorded}
 	steps := governance.DryRun{
 		Engine: r.engine.ForReplay(q.Inputs, q.Time), Tx: q.Tx, Recorded: recordedOutcome(q),
@@ -53,10 +62,37 @@ func (r *Replayer) Replay(ctx context.Context,
 		a = history.ReplayResult{Refused: node.err.Error()}
 	default:
 		a.NewSecret, a.NewShares = node.rekeyed, node.sharesIssued || node.rekeyed
-		a.Unrepeated = steps.Unrepeated
+		a.Unrepeated, a.NotRun = steps.Unrepeated, notRun
 	}
 	a.Assumed, a.GeneratedKey = steps.Engine.AssumedInputs(), steps.Engine.GeneratedKey()
 	return a, err
+}
+
+// FailedBallot stands in for a ballot that is not run, and has no recorded result.
+const FailedBallot = `export function vote() { throw new Error("not run"); }`
+
+// replaceRefusedBallots puts its recorded result in the place of each ballot that this process may
+// not run, and returns their members. So one member's script does not keep the rest of an entry
+// from being checked.
+func replaceRefusedBallots(q *history.ReplayRequest) (voters []string) {
+	for voter, ballot := range q.Info.Ballots {
+		if runtime.Refuses(ballot) && !q.Inputs[voter].Aborted {
+			voters = append(voters, voter)
+		}
+	}
+	if len(voters) == 0 {
+		return nil
+	}
+	recorded := cmp.Or(recordedOutcome(*q), new(tables.ProposalInfo))
+	q.Info.Ballots = maps.Clone(q.Info.Ballots)
+	for _, voter := range voters {
+		q.Info.Ballots[voter] = FailedBallot
+		if yes, counted := recorded.FinalVotes[voter]; counted {
+			q.Info.Ballots[voter] = fmt.Sprintf("export function vote() { return %t; }", yes)
+		}
+	}
+	slices.Sort(voters)
+	return voters
 }
 
 // recordedOutcome returns the proposal after the entry, nil if that cannot be read.

@@ -214,6 +214,7 @@ func (a *app) rootCmd() *cobra.Command {
 // prepareCommand checks and completes the flags of the command that is about to run.
 func (a *app) prepareCommand(c *cobra.Command, args []string) error {
 	a.started, a.output = true, a.Output
+	liftRestriction(c)
 	if err := a.ValidateOutput(c); err != nil {
 		return err
 	}

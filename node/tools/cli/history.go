@@ -315,7 +315,7 @@ func (s *historySummary) writeText(w io.Writer) {
 	}
 	fmt.Fprintf(w, "\n  discrepancies: %d\n", s.Discrepancies)
 	if s.Unproven > 0 {
-		fmt.Fprintf(w, "  decisions of old releases that could not be run again: %d\n", s.Unproven)
+		fmt.Fprintf(w, "  decisions that could not be run again: %d\n", s.Unproven)
 	}
 	switch {
 	case s.NodeSignedTo != "":

@@ -153,7 +153,7 @@ func (f *showFlags) addFlags(c *cobra.Command) {
 	c.Flags().BoolVar(&f.nodeSignatures, "accept-node-signatures", false,
 		"with --service-cert: accept a ledger that only nodes of the service signed last, as CCF wrote it before version 6")
 	c.Flags().BoolVar(&f.allowUnproven, "allow-unproven", false,
-		"with --replay: accept decisions of old releases that cannot be run again")
+		"with --replay: accept decisions that cannot be run again")
 	c.Flags().BoolVar(&f.nodes, "node-evidence", false,
 		"verify the evidence of all nodes about their code and machine")
 	f.policy.AddFlags(c)

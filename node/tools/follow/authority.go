@@ -34,7 +34,8 @@ func (v *verifier) recordAuthority(ev *history.Event) {
 	}
 	v.Authorities, v.VotedAuthority = append(slices.Clip(v.Authorities), id), ""
 	v.VotedOverlap = nil
-	if ev != nil && ev.Replayed && len(ev.Discrepancies) == 0 {
+	// An earlier decision that was not run may have chosen the members who voted.
+	if ev != nil && ev.Replayed && len(ev.Discrepancies) == 0 && v.history.Summary().NotRun == 0 {
 		v.VotedAuthority, v.VotedOverlap = row.Cert, row.Former
 	}
 	v.trustChanged = true

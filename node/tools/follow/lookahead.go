@@ -41,6 +41,7 @@ type lookahead struct {
 	ruled, recovers bool
 	checksScripts   bool // the history runs scripts again
 	discrepancy     string
+	notRun          string         // the first decision whose constitution was not run
 	revivedLoss     *verified.Loss // the route leads through it
 }
 
@@ -91,7 +92,7 @@ func (v *verifier) auditAhead(s *lookahead, batch []ledger.Entry) (*audit.Point,
 		s.distrust = fmt.Errorf("%w; --accept-node-signatures accepts that", s.distrust)
 	}
 	end := sourceplan.SignedRoot{ID: s.head.ID, Root: s.head.Root}
-	voted := s.openedByVote && s.discrepancy == "" && !at.Recovers() &&
+	voted := s.openedByVote && s.discrepancy == "" && s.notRun == "" && !at.Recovers() &&
 		!v.knowsService(at.ServiceCert())
 	atGoal := s.route.Goal != nil && *s.route.Goal == end
 	trusted := s.distrust == nil ||
@@ -142,6 +143,9 @@ func (s *lookahead) observeEntry(entries []ledger.Entry) error {
 
 // observeEvent tracks whether members or their followers opened the newest recovery.
 func (s *lookahead) observeEvent(ev *history.Event, e *ledger.Entry) {
+	if ev.NotRun {
+		s.notRun = cmp.Or(s.notRun, ev.ID+": "+history.ErrNotRun.Error())
+	}
 	switch {
 	case len(ev.Discrepancies) > 0:
 		s.discrepancy, s.history = ev.ID+": "+ev.Discrepancies[0], nil

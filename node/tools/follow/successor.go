@@ -3,6 +3,7 @@
 package follow
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -101,9 +102,10 @@ func (s *lookahead) successorAt(at *audit.Point, after *verified.Signature) *aud
 	}
 	found := &auditedSuccessor{
 		recoveryStart: *s.start, service: verified.KeyID(at.ServiceCert()), after: after,
-		signedAt: s.head.Time, discrepancy: s.discrepancy,
+		signedAt: s.head.Time,
 	}
-	if s.history == nil {
+	if found.discrepancy = cmp.Or(s.discrepancy, s.notRun); found.discrepancy != "" ||
+		s.history == nil {
 		return found
 	}
 	tx := s.history.Begin()

@@ -230,6 +230,9 @@ func (v *verifier) replayEntry(e *ledger.Entry, leaf ledger.Digest) (*history.Ev
 	for {
 		// scripts have limits of their own, and an interrupted one would tear the history
 		ev, err := v.history.EntryWithLeaf(context.Background(), e, leaf, nil)
+		if ev != nil && ev.NotRun {
+			v.opts.Log.Warn(history.ErrNotRun.Error(), "transaction", ev.ID)
+		}
 		if !errors.Is(err, history.ErrNoVerdict) || !v.waitToRetry(err.Error()) {
 			return ev, err
 		}

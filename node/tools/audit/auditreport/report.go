@@ -98,7 +98,7 @@ type Input struct {
 	Program       Program
 	Now           time.Time
 	Options       audit.Options
-	AllowUnproven bool     // decisions of old releases need not run again
+	AllowUnproven bool     // decisions need not run again
 	Exceptions    []string // flags that changed the rules for evidence
 
 	Audit *audit.Report

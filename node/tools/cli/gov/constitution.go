@@ -2,12 +2,14 @@ package gov
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
 
 	"concordat/governance/constitution"
+	"concordat/js-apps/runtime"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/govern/constitutions"
 	"concordat/node/tools/govern/upgrade"
@@ -58,6 +60,7 @@ func (a app) completeFiles(words []string, o constitutions.Options) (string, err
 	if err != nil {
 		return "", err
 	}
+	defer runtime.Restrict(nil)() // they are the member's own files
 	whole, err := a.CompleteConstitution(files, o)
 	if err != nil {
 		return "", err
@@ -102,7 +105,9 @@ func (a app) fetchUpgradedConstitution(ctx context.Context,
 		return "", err
 	}
 	next, err := constitutions.Upgrade(text, len(policy.Virtual.HostData) > 0)
-	if err != nil {
+	if errors.Is(err, runtime.ErrForeign) {
+		return "", fmt.Errorf("%w: use a program with a confined engine, or name your own files of the constitution", err)
+	} else if err != nil {
 		return "", fmt.Errorf("%w: correct the text that `concordat call /gov/service/constitution` prints, and propose it with `concordat gov new set_constitution`", err)
 	}
 	a.printNotes(upgrade.DescribeConstitution(text, next))

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/js-apps/bundle"
+	"concordat/js-apps/runtime"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/recover/backup"
@@ -33,7 +34,9 @@ func DeployCommand(base *cmdutil.App) *cobra.Command {
 			if previous {
 				return a.proposePreviousApp(c.Context(), &f)
 			}
+			restore := runtime.Restrict(nil) // for the member's own app, and not the service's
 			b, err := a.DeveloperReader(noBuild).Read(c.Context(), args[0])
+			restore()
 			if err != nil {
 				return err
 			}

@@ -12,6 +12,7 @@ import (
 
 	"concordat/governance/action"
 	"concordat/js-apps/bundle"
+	"concordat/js-apps/runtime"
 	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
@@ -34,6 +35,7 @@ func (r *fieldReader) readFile(f *action.Field, name string) (string, error) {
 	case action.KeySet:
 		b, err = r.ReadJSON(name)
 	case action.Application:
+		defer runtime.Restrict(nil)() // it is the member's own app
 		var app *bundle.Bundle
 		if app, err = r.ReadApp(r.ctx, name); err == nil {
 			b, err = app.JSON()

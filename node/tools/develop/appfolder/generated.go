@@ -19,6 +19,7 @@ import (
 
 	"concordat/js-apps/bundle"
 	"concordat/js-apps/library"
+	"concordat/js-apps/runtime"
 	"concordat/ledger/base/atomicfile"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/base/textfile"
@@ -108,6 +109,13 @@ func (r *Reader) generate(ctx context.Context, dir string, app generated) (*bund
 	}
 	kept, _ := padding.Read(app.content.Append(nil)) // the file is unedited, or missing
 	b, m, err := loadManifest(ctx, dir, cmp.Or(r.Sizes, kept))
+	if errors.Is(err, runtime.ErrForeign) {
+		if app.isMissing {
+			return nil, fmt.Errorf("%s is missing, and %w: if you trust the app, `concordat app test` writes the file", app.path, err)
+		}
+		r.warn(fmt.Sprintf("%s is taken as it is, and not compared with the code: %v", app.path, err))
+		return bundle.New(app.content.Append(nil), b.Modules)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -122,6 +130,7 @@ func (r *Reader) generate(ctx context.Context, dir string, app generated) (*bund
 }
 
 // loadManifest returns the app of a folder's modules. Its errors name a line of the sources.
+// With runtime.ErrForeign it returns the modules without endpoints.
 func loadManifest(ctx context.Context, dir string,
 	measured padding.Sizes) (*bundle.Bundle, *appmanifest.Manifest, error) {
 	modules, err := readModules(dir)
@@ -134,7 +143,9 @@ func loadManifest(ctx context.Context, dir string,
 	}
 	sourceMaps := sourcemap.Load(dir, b.Sources())
 	m, err := appmanifest.Load(ctx, b.Sources(), entryModule)
-	if err != nil {
+	if errors.Is(err, runtime.ErrForeign) {
+		return b, nil, err
+	} else if err != nil {
 		return nil, nil, errors.New(sourceMaps.Trace(err.Error()))
 	}
 	m.App = m.SizedApp(measured)

@@ -16,6 +16,7 @@ import (
 	"concordat/js-apps/api"
 	"concordat/js-apps/bundle"
 	"concordat/js-apps/library"
+	"concordat/js-apps/runtime"
 	"concordat/ledger/base/escape"
 	"concordat/ledger/kv"
 )
@@ -89,6 +90,9 @@ func (m moduleSet) Module(name string) ([]byte, bool) {
 // Load runs a module on empty tables, with a request's limits, and calls its function `manifest`.
 // The error of a wrong declaration has its place in the app's own modules.
 func Load(ctx context.Context, modules map[string]string, entry string) (*Manifest, error) {
+	if runtime.Refuses(askingSource) {
+		return nil, runtime.ErrForeign
+	}
 	apps, store := api.NewApps(), kv.NewMemory()
 	host := &api.Host{
 		Tx: store.Begin(), Access: api.AppRO, WebGlobals: true, OmitRequestLines: true,

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"concordat/governance/constitution"
+	"concordat/js-apps/runtime"
 )
 
 // Options say what a constitution is completed for. Without any, its own text stays as it is, and
@@ -34,11 +35,15 @@ type Completed struct {
 // Complete joins the files of a constitution, appends what they lack of Concordat's actions, and
 // loads the result. The same files always give the same text, and a complete text stays as it is.
 // One that was written for Concordat gets actions only with Renew.
-// It refuses a constitution that does not load to its end: see IsFault.
+// It refuses a constitution that does not load to its end: see IsFault. It returns
+// runtime.ErrForeign for one that this process may not run.
 func Complete(files []constitution.File, o Options) (*Completed, error) {
 	c := &Completed{Text: constitution.Join(files)}
 	if o.Renew {
 		c.Text, files = constitution.Renew(c.Text), nil // its lines may no longer be theirs
+	}
+	if runtime.Refuses(c.Text) {
+		return nil, fmt.Errorf("the constitution is not a default one, and %w", runtime.ErrForeign)
 	}
 	if c.Loaded = Load(c.Text); c.Fault != nil {
 		fault := c.Fault.within(files)

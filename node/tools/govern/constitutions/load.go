@@ -9,10 +9,13 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 
 	"concordat/governance/action"
+	"concordat/governance/constitution"
 	"concordat/js-apps/api"
+	"concordat/js-apps/runtime"
 	"concordat/ledger/kv"
 )
 
@@ -22,6 +25,9 @@ type Loaded struct {
 	Actions []string
 	// Fault is nil if the text loads to its end, and exports validate, resolve and apply.
 	Fault *Fault
+
+	// notRun has the text if this process may not run it. All other fields are then zero.
+	notRun string
 
 	probed
 	// bindsResolve: a later line can put another function in place of the exported resolve.
@@ -40,9 +46,17 @@ type probed struct {
 }
 
 // Has reports whether the constitution has an action. It says yes if that depends on the tables of
-// a service, which then gives the answer.
+// a service, or if a text that was not run has the name. The service then gives the answer.
 func (l *Loaded) Has(name string) bool {
-	return slices.Contains(l.Actions, name) || l.Fault != nil && l.Fault.readsTables
+	return slices.Contains(l.Actions, name) || l.Fault != nil && l.Fault.readsTables ||
+		strings.Contains(l.notRun, name)
+}
+
+// IsOwn reports whether a source has only what this program or a release has shipped: a default
+// constitution, alone or as Load runs it.
+func IsOwn(source string) bool {
+	return constitution.IsDefault(
+		strings.TrimSuffix(strings.TrimPrefix(source, probePrefix), probeSuffix))
 }
 
 // maxRemembered bounds the results that Load keeps. A command asks about a few texts many times.
@@ -61,6 +75,9 @@ func Load(text string) *Loaded {
 	remembered.Unlock()
 	if l != nil {
 		return l
+	}
+	if runtime.Refuses(text) {
+		return &Loaded{notRun: text}
 	}
 	l = load(text)
 	remembered.Lock()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"concordat/governance/features"
 	"concordat/governance/tables"
 	"concordat/js-apps/bundle"
+	"concordat/js-apps/runtime"
 	"concordat/ledger/kv"
 	"concordat/node/client"
 	"concordat/node/cluster/join"
@@ -35,10 +37,15 @@ func CheckProposal(ctx context.Context, service *client.Client, text []byte) (wa
 	if err := checkConstitution(text); err != nil {
 		return nil, err
 	}
-	if warnings, err = loadApps(ctx, text); err != nil || service == nil {
+	code := ParseCode(text)
+	warnings, err = loadApps(ctx, text)
+	for _, w := range code.notRunWarning() {
+		warnings = append(warnings, w.Text)
+	}
+	if err != nil || service == nil {
 		return warnings, err
 	}
-	app := ParseCode(text).App
+	app := code.App
 	if app != nil || restrictsAccess(text) {
 		// An older node would accept the proposal, and ignore what it does not know.
 		err := join.CheckReleases(ctx, service.GetJSON) // CCF's nodes do not tell
@@ -52,11 +59,35 @@ func CheckProposal(ctx context.Context, service *client.Client, text []byte) (wa
 	loading, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
 	found, err := appmanifest.CheckDeployment(loading, service, app.forManifest())
-	if warnings = append(warnings, found...); err != nil {
+	if warnings = append(warnings, found...); hasFailed(err) {
 		return warnings, fmt.Errorf("the application: %w", err)
 	}
 	return warnings, checkFeatures(ctx, service, listFeatures(app))
 }
+
+// NotRun is the code of the warning that this program has not run the code of a proposal.
+const NotRun = "NotRun"
+
+// notRunWarning says which checks are missing if this process may not run the code.
+func (c *Code) notRunWarning() []client.Warning {
+	var sources []string
+	if c.App != nil {
+		sources = slices.Collect(maps.Values(c.App.Modules))
+	}
+	if c.Constitution != nil {
+		sources = append(sources, *c.Constitution)
+	}
+	if !slices.ContainsFunc(sources, runtime.Refuses[string]) {
+		return nil
+	}
+	return []client.Warning{{Code: NotRun, Text: "The proposal's code was not run here, because " +
+		"this program's JavaScript engine is not confined. So it was not checked that the code " +
+		"loads, which actions a constitution has, or that an app fits the stored rows. A member " +
+		"with a confined engine gets these checks."}}
+}
+
+// hasFailed reports whether a check has found a fault. notRunWarning tells of one that did not run.
+func hasFailed(err error) bool { return err != nil && !errors.Is(err, runtime.ErrForeign) }
 
 // restrictsAccess reports whether a proposal has a rule about who may read or call.
 func restrictsAccess(text []byte) bool {
@@ -90,7 +121,7 @@ func loadApps(ctx context.Context, text []byte) (warnings []string, err error) {
 			b.Metadata = value.Get("metadata").Append(nil) // as the service gets it
 			found, err = appcheck.ForProposal(ctx, b)
 		}
-		if warnings = append(warnings, found...); err != nil {
+		if warnings = append(warnings, found...); hasFailed(err) {
 			return warnings, fmt.Errorf("the application in action %d: %w", i, err)
 		}
 	}

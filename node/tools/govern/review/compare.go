@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"concordat/governance/constitution"
+	"concordat/js-apps/runtime"
 	"concordat/ledger/base/diff"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/base/textfile"
@@ -90,6 +91,9 @@ func (c *Comparison) compareConstitution(proposed, build string, isFolder bool) 
 	if text := constitution.Join(files); len(files) > 0 {
 		own[constitutionFile] = text
 		whole, err := constitutions.Complete(files, constitutions.Options{})
+		if errors.Is(err, runtime.ErrForeign) {
+			c.BuildWarnings = append(c.BuildWarnings, "your constitution is compared without Concordat's actions after it: "+err.Error())
+		}
 		if err == nil && len(diff.Texts(whole.Text, proposed)) < len(diff.Texts(text, proposed)) {
 			own[constitutionFile] = whole.Text
 			c.BuildWarnings = append(c.BuildWarnings, "your constitution is compared with Concordat's actions after it, as `concordat gov new set_constitution` proposes it")

@@ -11,6 +11,7 @@ import (
 
 	"concordat/governance/constitution"
 	"concordat/governance/preview"
+	"concordat/js-apps/runtime"
 	"concordat/ledger/base/diff"
 	"concordat/node/client"
 	"concordat/node/host/run"
@@ -35,8 +36,6 @@ const (
 	readIt      = "The rules for all later votes would change, and can give anybody any power: read every changed line."
 )
 
-func isKnownDefault(text string) bool { return !strings.HasPrefix(constitution.Name(text), "not ") }
-
 // IsGenuine is the verdict Genuine alone. It does not run the proposed text, so that the texts of a
 // rival cannot slow a list of proposals down.
 func IsGenuine(inForce, proposed string) bool {
@@ -58,14 +57,16 @@ func JudgeConstitution(inForce, proposed string) *Constitution {
 	}
 	c.Genuine = IsGenuine(inForce, proposed)
 	switch {
-	case c.Genuine && isKnownDefault(inForce):
+	case c.Genuine && constitution.IsDefault(inForce):
 		c.rank = Note
 		c.Verdict = "The new constitution is genuine: it is the default of " + thisProgram +
 			". It replaces " + constitution.Name(inForce) + "."
 	case c.Genuine:
 		c.rank = Note
 		c.Verdict = "The new constitution is a genuine update: your service's own rules stay, and all that changes comes from " + thisProgram + "."
-	case isKnownDefault(proposed):
+	case inForce != "" && runtime.Refuses(inForce):
+		c.Verdict = "This program cannot tell whether the new constitution is a genuine update. It would have to run the one in force, and its JavaScript engine is not confined. " + readIt
+	case constitution.IsDefault(proposed):
 		c.Verdict = "The new constitution is " + constitution.Name(proposed) +
 			", but no update of the one in force: rules or corrections could be lost. " + readIt
 	default:

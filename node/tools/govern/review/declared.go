@@ -4,11 +4,13 @@ package review
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 
 	"concordat/js-apps/bundle"
 	"concordat/js-apps/library"
+	"concordat/js-apps/runtime"
 	"concordat/ledger/base/jsondoc"
 	"concordat/node/client"
 	"concordat/node/tools/develop/appmanifest"
@@ -42,7 +44,10 @@ func DescribeApp(ctx context.Context, service *client.Client, text []byte) *Decl
 		d.Doubts = append(d.Doubts, "The app's copy of the library was changed, or is newer than this program: read it.")
 	}
 	now, err := app.forManifest().Load(ctx)
-	if err != nil {
+	if errors.Is(err, runtime.ErrForeign) {
+		d.Doubts = append(d.Doubts, fmt.Sprintf("What the app declares is not listed: %v. Read its endpoints and its code.", err))
+		return d
+	} else if err != nil {
 		d.Doubts = append(d.Doubts, fmt.Sprintf("The app does not say what it declares: %v", err))
 		return d
 	}

@@ -92,6 +92,7 @@ func CompletePreview(ctx context.Context, service *client.Client, text []byte,
 		p.Warnings = append(p.Warnings,
 			warnOfAmendment(ctx, service, changed[0].old[""], *code.Constitution)...)
 	}
+	p.Warnings = append(p.Warnings, code.notRunWarning()...)
 	missing := describeOmissions(p)
 	if code.Unreadable {
 		missing = append(missing, unreadableWarning)

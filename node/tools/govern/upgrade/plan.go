@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"concordat/governance/action"
 	"concordat/governance/constitution"
 	"concordat/governance/tables"
+	"concordat/js-apps/runtime"
 	"concordat/ledger/base/escape"
 	"concordat/node/tools/govern/consortium"
 	"concordat/node/tools/govern/constitutions"
@@ -216,7 +218,9 @@ func (s *State) seatStep(n *node) Step {
 
 // Notes returns what members should know beside the steps.
 func (s *State) Notes() (notes []string) {
-	if next, err := s.upgradeConstitution(); err != nil {
+	if next, err := s.upgradeConstitution(); errors.Is(err, runtime.ErrForeign) {
+		notes = []string{"WARNING: " + err.Error() + ". An upgrade that you propose leaves it as it is: have a member with a confined engine propose the upgrade."}
+	} else if err != nil {
 		notes = []string{"WARNING: " + err.Error() + ". The upgrade leaves it as it is: correct it with `concordat gov new set_constitution`."}
 	} else {
 		notes = DescribeConstitution(s.constitution, next)
