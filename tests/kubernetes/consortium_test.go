@@ -242,7 +242,7 @@ func TestTheDefaults(t *testing.T) {
 		kubectl -n ledger delete pod ledger-0 --grace-period=1`)
 	s.awaitNewPod()
 	steps := blocks(t, "KUBERNETES.md", "### Recover from the backup")
-	steps[1].Script = "# alice\nconcordat recover approve ../copy\n"
+	steps[1].Script = "# alice\nconcordat recover approve ../copy --yes --accept SilentNodes\n"
 	g.runBlocks(steps...)
 	dave.check()
 	s.run("helm test ledger -n ledger")

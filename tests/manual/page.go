@@ -88,13 +88,17 @@ type Step struct {
 var stepPattern = regexp.MustCompile("(?sm)^```sh(?: terminal=(\\w+))?(?: exit=(\\d+))?\n(.*?)^```\n" +
 	"(?:\n```text\n(.*?)^```$)?|^<!-- test:(.*?)-->")
 
+// approval matches a command at whose questions the reader says yes. A test has no terminal.
+var approval = regexp.MustCompile(`(?m)^concordat recover approve\b.*`)
+
 // Steps returns the blocks of commands, the hidden ones too.
 func (p Page) Steps() (steps []Step) {
 	between := stepPattern.Split("\n"+p.Text+"\n", -1)
 	for i, m := range stepPattern.FindAllStringSubmatch(p.Text, -1) {
 		exit, _ := strconv.Atoi(m[2]) // 0 if there is none
 		steps = append(steps, Step{
-			Terminal: m[1], Exit: exit, Script: m[3] + m[5], Output: m[4],
+			Terminal: m[1], Exit: exit, Output: m[4],
+			Script:   approval.ReplaceAllString(m[3], "$0 --yes --accept SilentNodes") + m[5],
 			Warnings: announcedWarnings(between[i+1]),
 		})
 	}

@@ -281,8 +281,8 @@ func (c *consortium) approveByHand() {
 	c.cutPower()
 	c.alice.refuse("concordat recover approve", "your follower does not answer")
 	// Alice's command waits for Carol's approval.
-	c.alice.run("concordat recover approve /mnt/backup >approve.log 2>&1 &")
-	c.carol.run(`concordat recover approve
+	c.alice.run("concordat recover approve /mnt/backup --yes --accept SilentNodes >approve.log 2>&1 &")
+	c.carol.run(`concordat recover approve --yes --accept SilentNodes
 		ls "$CONCORDAT_MEMORY"/memory/checkpoints/*-voted.json`)
 	fixture.Equal(c.t, c.carol.run(`stat -c %U "$CONCORDAT_MEMORY"/memory/{checkpoints,losses} | uniq`),
 		"concordat-follow")

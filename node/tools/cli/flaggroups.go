@@ -77,9 +77,9 @@ var placeholders = map[string]string{
 	"IP/LENGTH": `ip`,
 	"JSON":      `overrides`,
 	"KEY=VALUE": `set`,
-	"NAME": `allow allow-revoked as builtin cluster-domain curve except executor for format grant kind
-		label listen-users log-level member method name namespace platform profile release replaces
-		require s3-profile s3-region table test-issuer-users`,
+	"NAME": `accept allow allow-revoked as builtin cluster-domain curve except executor for format
+		grant kind label listen-users log-level member method name namespace platform profile release
+		replaces require s3-profile s3-region table test-issuer-users`,
 	"ORIGIN":   `cors`,
 	"PATH":     `against app losses-in memory out`,
 	"PLACE":    `backup repair-from roots source`,

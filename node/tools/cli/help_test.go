@@ -84,7 +84,7 @@ func TestHelpListsOwnFlagsThenConnectionThenOverrides(t *testing.T) {
 	})
 	_, vote := flagsByTitle(runCLI(t, "gov", "vote", "--help").Out)
 	fixture.DeepEqual(t, vote[order[0]],
-		strings.Fields("--ballot --no --timeout --unchecked --wait --yes"))
+		strings.Fields("--accept --ballot --no --timeout --unchecked --wait --yes"))
 	fixture.Equal(t, slices.Contains(vote[order[1]], "--url"), true)
 	fixture.DeepEqual(t, vote[order[2]], strings.Fields(
 		"--accept-discrepancy --accept-fork --accept-keyring-loss --accept-loss --expired"))

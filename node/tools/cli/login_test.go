@@ -103,12 +103,12 @@ func TestLogin(t *testing.T) {
 	w.run("login nosuch").Fails().PrintsStderr("no such profile")
 	w.run("login other --url $OTHER --service-cert $OTHERCERT").Exits(exitOK)
 	w.run("login").Prints("*        other")
-	w.expectSigned("gov vote p1", "")
-	w.expectSigned("gov vote p1 --profile bank", "alice for bank")
+	w.expectSigned("gov vote p1 --no", "")
+	w.expectSigned("gov vote p1 --no --profile bank", "alice for bank")
 	w.run("login bank").Exits(exitOK)
-	w.expectSigned("gov vote p1", "alice for bank")
+	w.expectSigned("gov vote p1 --no", "alice for bank")
 	w.run("login bank --remove").Exits(exitOK)
-	w.run("gov vote p1").Exits(exitUsage)
+	w.run("gov vote p1 --no").Exits(exitUsage)
 }
 
 func TestFlagsWinOverTheProfile(t *testing.T) {
@@ -116,23 +116,23 @@ func TestFlagsWinOverTheProfile(t *testing.T) {
 	const bob = " --member-cert $KEYS/bob_cert.pem --member-key $KEYS/bob_privk.pem"
 	const other = " --url $OTHER --service-cert $OTHERCERT"
 	for line, want := range map[string]string{
-		"gov vote p1":                                  "alice for bank",
-		"gov vote p1 --url $OTHER,$BANK":               "alice for bank",
-		"gov vote p1" + bob:                            "bob for bank",
-		"gov vote p1 --member-cert $KEYS/bob_cert.pem": "",
-		"gov vote p1 --url $OTHER":                     "",
-		"gov vote p1" + other:                          "",
-		"gov vote p1" + other + bob:                    "bob for other",
-		"gov vote p1 --profile bank" + other:           "alice for other",
-		"gov vote p1 --profile none":                   "",
-		"gov new trigger_ledger_rekey":                 "",
-		"gov new trigger_ledger_rekey --vote=false":    "",
-		"gov new trigger_ledger_rekey --vote":          "alice for bank",
+		"gov vote p1 --no":                                  "alice for bank",
+		"gov vote p1 --no --url $OTHER,$BANK":               "alice for bank",
+		"gov vote p1 --no" + bob:                            "bob for bank",
+		"gov vote p1 --no --member-cert $KEYS/bob_cert.pem": "",
+		"gov vote p1 --no --url $OTHER":                     "",
+		"gov vote p1 --no" + other:                          "",
+		"gov vote p1 --no" + other + bob:                    "bob for other",
+		"gov vote p1 --no --profile bank" + other:           "alice for other",
+		"gov vote p1 --no --profile none":                   "",
+		"gov new trigger_ledger_rekey":                      "",
+		"gov new trigger_ledger_rekey --vote=false":         "",
+		"gov new trigger_ledger_rekey --vote":               "alice for bank",
 	} {
 		w.expectSigned(line, want)
 	}
-	w.run("gov vote p1 --signer no-such-program").PrintsStderr("there is no such program")
-	w.run("gov vote p1 --prepare request").Exits(exitOK)
+	w.run("gov vote p1 --no --signer no-such-program").PrintsStderr("there is no such program")
+	w.run("gov vote p1 --no --prepare request").Exits(exitOK)
 	w.run("gov new trigger_ledger_rekey --add-to p.json").Exits(exitOK)
 	w.run("__complete gov new remove_member --member a").Prints(fixture.Must(client.MemberIDOf(fixture.File(t, w.keys, "alice_cert.pem")))(t))
 	w.env["CONCORDAT_PROFILE"] = "nosuch"
@@ -146,8 +146,8 @@ func TestLoginLeavesASandboxAlone(t *testing.T) {
 	fixture.Tree(t, sandboxFolder, map[string]string{"service_cert.pem": string(fixture.File(t, w.other.cert))})
 	w.run("call /app/commit").Exits(exitOK)
 	t.Chdir(sandboxFolder)
-	w.expectSigned("gov vote p1", "")
-	w.expectSigned("gov vote p1 --member-cert $KEYS/bob_cert.pem --member-key $KEYS/bob_privk.pem", "bob for other")
+	w.expectSigned("gov vote p1 --no", "")
+	w.expectSigned("gov vote p1 --no --member-cert $KEYS/bob_cert.pem --member-key $KEYS/bob_privk.pem", "bob for other")
 }
 
 func TestProfileOfTheFolder(t *testing.T) {
@@ -155,17 +155,17 @@ func TestProfileOfTheFolder(t *testing.T) {
 	t.Chdir(w.keys)
 	p := &profile.Profile{URLs: []string{w.other.url}, ServiceCert: w.other.cert, MemberCert: "alice_cert.pem", MemberKey: "alice_privk.pem"}
 	fixture.Check(t, p.Write(profile.FolderFile))
-	w.expectSigned("gov vote p1", "alice for other")
-	w.expectSigned("gov vote p1 --profile bank", "alice for bank")
-	w.expectSigned("gov vote p1 --url $BANK --service-cert $BANKCERT", "")
+	w.expectSigned("gov vote p1 --no", "alice for other")
+	w.expectSigned("gov vote p1 --no --profile bank", "alice for bank")
+	w.expectSigned("gov vote p1 --no --url $BANK --service-cert $BANKCERT", "")
 
 	fixture.Check(t, os.WriteFile("sign", []byte("#!/bin/sh\n: > ran\n"), 0o700))
 	p.MemberKey, p.Signer = "", "./sign"
 	fixture.Check(t, p.Write(profile.FolderFile))
-	w.run("gov vote p1").Fails().PrintsStderr("names the program", "concordat login NAME")
+	w.run("gov vote p1 --no").Fails().PrintsStderr("names the program", "concordat login NAME")
 	w.run("login adopted").Exits(exitOK).Prints(filepath.Join(w.keys, "sign"))
 	fixture.Equal(t, fileExists("ran"), false)
-	w.run("gov vote p1")
+	w.run("gov vote p1 --no")
 	fixture.Equal(t, fileExists("ran"), true)
 }
 
@@ -178,11 +178,11 @@ func TestAFolderDoesNotChooseTheMemoryForAnotherKey(t *testing.T) {
 		MemberCert: filepath.Join(w.keys, "alice_cert.pem"),
 	}
 	fixture.Check(t, p.Write(profile.FolderFile))
-	w.expectSigned("gov vote p1 --member-key $KEYS/alice_privk.pem", "alice for other")
+	w.expectSigned("gov new trigger_snapshot --vote --member-key $KEYS/alice_privk.pem", "alice for other")
 
 	fixture.Write(t, "key.pem", fixture.File(t, w.keys, "alice_privk.pem"))
 	fixture.Check(t, os.Chmod("key.pem", 0o600))
 	p.MemberKey = "key.pem"
 	fixture.Check(t, p.Write(profile.FolderFile))
-	w.run("gov vote p1").Fails().PrintsStderr("planted")
+	w.run("gov new trigger_snapshot --vote").Fails().PrintsStderr("planted")
 }

@@ -59,8 +59,10 @@ func examineAsMember(t *testing.T, o Options, next *ruledService, urls ...string
 	}))(t)
 	defer c.Close()
 	g := &guard.Guard{Service: c, KnownURLs: urls}
-	return fixture.Must(g.Examine(t.Context(), &client.ServiceInfo{Status: "Recovering"},
-		next.Service.ID(), []*memdir.Memory{memdir.In(o.Dir)}))(t)
+	found, _, err := g.Examine(t.Context(), &client.ServiceInfo{Status: "Recovering"},
+		next.Service.ID(), []*memdir.Memory{memdir.In(o.Dir)})
+	fixture.Check(t, err)
+	return found
 }
 
 func TestEveryKnownAddressIsAsked(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-func TestOnlyASilentNodeIsNamed(t *testing.T) {
+func TestOnlyASilentNodeIsNamedAndStopsTheMember(t *testing.T) {
 	authority, _ := newAuthority(t)
 	s := foundRuledService(t)
 	next := s.recovered()
@@ -27,12 +27,22 @@ func TestOnlyASilentNodeIsNamed(t *testing.T) {
 	}))(t)
 	defer c.Close()
 	var lines []string
-	g := &guard.Guard{Service: c, Notify: func(line string) { lines = append(lines, line) }}
+	g := &guard.Guard{
+		Memory: guard.NoMemory, Service: c,
+		Notify: func(line string) { lines = append(lines, line) },
+	}
 	g.KnownURLs = []string{
 		off.URL, strings.Replace(booting.URL, "http", "https", 1), s.serveCertified(authority),
 		s.serveCertified(authority, map[string]any{"primary_id": ""}),
 	}
-	fixture.Must(g.Examine(t.Context(), &client.ServiceInfo{Status: "Recovering"},
-		next.Service.ID(), nil))(t)
+	info := &client.ServiceInfo{Status: "Recovering", Certificate: string(next.ServiceCert)}
+	_, silent, err := g.Examine(t.Context(), info, next.Service.ID(), nil)
+	fixture.Check(t, err)
+	fixture.SlicesEqual(t, silent, []string{"the node at " + off.URL})
+
+	g.KnownURLs = []string{off.URL}
+	fixture.Fails(t, fixture.Err(g.Check(t.Context(), info)), guard.ErrUnsafe)
+	g.AcceptsSilence = true
+	fixture.Must(g.Check(t.Context(), info))(t)
 	fixture.SlicesEqual(t, lines, []string{guard.SilenceWarning("the node at " + off.URL)})
 }

@@ -41,7 +41,7 @@ func TestRecoverStartFromABucketAtANewAddress(t *testing.T) {
 	alice.Address = list[1].Address
 	alice.Start("concordat recover start " + place + " --address " + alice.Address).
 		WaitOutput("the public ledger is read")
-	alice.Run("concordat recover approve").Exits(0).Prints("the service is open")
+	alice.Run("concordat recover approve --yes --accept SilentNodes").Exits(0).Prints("the service is open")
 	id := fixture.Must(ledger.ParseTxID(last))(t)
 	fixture.Check(t, alice.Client().WaitCommitted(t.Context(), id))
 }
@@ -108,6 +108,6 @@ func TestAVaultMemberRecoversFromAnOlderBackup(t *testing.T) {
 	alice.Run("concordat recover start ../older --at-least ../newer"+key).Exits(4).
 		PrintsStderr(back, "../newer goes on to", "was committed")
 	alice.Start("concordat recover start ../older" + key).WaitOutput("the public ledger is read")
-	alice.Run("concordat recover approve ../newer" + key).Exits(0).Prints("the service is open").
+	alice.Run("concordat recover approve --yes --accept SilentNodes ../newer" + key).Exits(0).Prints("the service is open").
 		PrintsStderr(back)
 }

@@ -55,7 +55,7 @@ func TestWhatThePreviousReleaseStoredOpens(t *testing.T) {
 		Exits(0).Prints("reader auditor set", "discrepancies: 0")
 	alice.StartNode()
 	alice.Node.WaitOutput("the public ledger is read")
-	alice.Run("concordat recover approve").Exits(0).Prints("the service is open")
+	alice.Run("concordat recover approve --yes --accept SilentNodes").Exits(0).Prints("the service is open")
 	fixture.Equal(t, fetchText(t, alice.Client(), "ben/notes/2", nil), note)
 	alice.Run("concordat call /node/keyring --as member").Exits(0).Prints(`"tape"`)
 	copyLedger := "concordat backup run copy --service-cert ../alice/ca_cert.pem --url https://" + alice.Address

@@ -76,9 +76,9 @@ func TestAMistakenErasureIsUndoneWithinTheGracePeriod(t *testing.T) {
 	alice.Start("concordat node --config node/config.json --set command.type=Recover" +
 		" --set command.recover.previous_service_identity_file=previous.pem").
 		WaitOutput("the public ledger is read")
-	refusal := alice.Run("concordat recover approve").Exits(cmdutil.ExitRefused).Errs
+	refusal := alice.Run("concordat recover approve --yes --accept SilentNodes").Exits(cmdutil.ExitRefused).Errs
 	override := regexp.MustCompile(`--accept-loss \d+\.\d+`).FindString(refusal)
-	alice.Run("concordat recover approve " + override).Exits(0).Prints("the service is open")
+	alice.Run("concordat recover approve --yes --accept SilentNodes " + override).Exits(0).Prints("the service is open")
 	fixture.Equal(t, fetchText(t, alice.Client(), "ann/notes/1", nil), note)
 	fixture.Equal(t, fetchText(t, alice.Client(), "ann", nil), "none")
 	fixture.Equal(t, fetchText(t, alice.Client(), "ben/notes/3", nil), "unknown",

@@ -62,7 +62,7 @@ func TestEncryptedKeysRecoverOnNewMachines(t *testing.T) {
 	}
 	alice.Start("concordat recover start ../backup" + flags[alice]).
 		WaitOutput("the public ledger is read")
-	const approve = "concordat recover approve ../backup"
+	const approve = "concordat recover approve --yes --accept SilentNodes ../backup"
 	first := alice.Start(approve + flags[alice])
 	bob.Run(approve + flags[bob] + " --url https://" + alice.Address).Exits(0).
 		Prints("the service is open")

@@ -59,8 +59,8 @@ func TestNodesObeyTheInstructionToRecoverOnce(t *testing.T) {
 	instruction := instructionOf(t, alice)
 	alice.StartNode()
 	alice.Node.WaitOutput("the public ledger is read")
-	first := alice.Start("concordat recover approve")
-	bob.Run("concordat recover approve").Exits(0).Prints("the service is open")
+	first := alice.Start("concordat recover approve --yes --accept SilentNodes")
+	bob.Run("concordat recover approve --yes --accept SilentNodes").Exits(0).Prints("the service is open")
 	fixture.Equal(t, first.WaitExit(), 0)
 	bob.StartNode() // it finds the open service
 	carol.StartNode()

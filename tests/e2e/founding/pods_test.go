@@ -287,8 +287,8 @@ func checkAllVolumesLost(t *testing.T, all []*release) {
 	alice.node.Node.Kill() // the instruction outlasts the pod
 	alice.startNode()
 	alice.node.Node.WaitOutput("the public ledger is read")
-	first := alice.workstation.Start("concordat recover approve " + alice.backup)
-	bob.workstation.Run("concordat recover approve " + bob.backup).Exits(0).Prints("the service is open")
+	first := alice.workstation.Start("concordat recover approve --yes --accept SilentNodes " + alice.backup)
+	bob.workstation.Run("concordat recover approve --yes --accept SilentNodes " + bob.backup).Exits(0).Prints("the service is open")
 	fixture.Equal(t, first.WaitExit(), 0)
 	awaitAllWell(t, all, 1)
 	id := fixture.Must(ledger.ParseTxID(last))(t)

@@ -122,9 +122,9 @@ func (c *consortium) approveByHand() {
 			"concordat recover approve")
 	}
 	for _, o := range bound {
-		refusal := o.Run("concordat recover approve --wait=false").Exits(exitRefused).
+		refusal := o.Run("concordat recover approve --yes --accept SilentNodes --wait=false").Exits(exitRefused).
 			PrintsStderr("Ask other members whether that service opened")
-		line := "concordat recover approve " + acceptLoss.FindString(refusal.Errs)
+		line := "concordat recover approve --yes --accept SilentNodes " + acceptLoss.FindString(refusal.Errs)
 		running = append(running, o.Start(line))
 	}
 	for _, p := range running {

@@ -61,7 +61,7 @@ func (s *approvingService) approve(n *drill.Node, member int, cert string, code 
 		"recover", "approve", "--url", fixture.Must(n.URL())(s.t), "--service-cert", cert,
 		"--member-cert", name + "_cert.pem", "--member-key", name + "_privk.pem",
 		"--recovery-key", name + "_enc_privk.pem", "--allow", "virtual", "--memory", "none",
-		"--timeout", service.Timeout.String(),
+		"--timeout", service.Timeout.String(), "--yes", "--accept", "SilentNodes",
 	}, flags)...)
 	if got != code || !strings.Contains(out, text) {
 		s.t.Errorf("member %d with %v: exit code %d, want %d and %q:\n%s", member, flags, got, code, text, out)

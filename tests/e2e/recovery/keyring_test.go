@@ -140,7 +140,7 @@ func TestRecoverStartLooksForTheKeyring(t *testing.T) {
 	without.WaitOutput(started)
 	without.Kill()
 	alice.Start(start + " --keyring offsite").WaitOutput(started)
-	alice.Run("concordat recover approve").Exits(0).Prints("the service is open")
+	alice.Run("concordat recover approve --yes --accept SilentNodes").Exits(0).Prints("the service is open")
 	service.Wait(t, "the node has the keyring", hasKeyring)
 	fixture.Fails(t, fixture.Err(os.Stat(alice.Path(".recover-start"))), os.ErrNotExist)
 }

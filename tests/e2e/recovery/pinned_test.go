@@ -35,7 +35,7 @@ func submitPinnedShare(s *drill.Service, pinned string, m *drill.Member,
 	fixture.Check(s, errors.Join(os.WriteFile(key, m.Key, 0o600),
 		os.WriteFile(opens, encryption, 0o600)))
 	return service.Run(s, "recover", "submit-share", "--url", url, "--service-cert", s.CertFile(),
-		"--pin", pinned, "--allow", "virtual",
+		"--pin", pinned, "--allow", "virtual", "--accept", "SilentNodes",
 		"--member-cert", s.File(m.Name+"_cert.pem"), "--member-key", key, "--recovery-key", opens)
 }
 

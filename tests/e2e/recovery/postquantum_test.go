@@ -177,6 +177,7 @@ func TestCommandsTakeAHybridKeyWithAPassphrase(t *testing.T) {
 	s.VoteToOpen(n)
 	submit := []string{
 		"recover", "submit-share", "--url", fixture.Must(n.URL())(t), "--service-cert", s.CertFile(),
+		"--accept", "SilentNodes",
 		"--member-cert", prefix + "_cert.pem", "--member-key", prefix + "_privk.pem", "--recovery-key",
 	}
 	const refused = 4

@@ -118,11 +118,11 @@ func (o *org) run(code int, words string, args ...string) string {
 	return string(out)
 }
 
-// runAsMember runs a command as this member at a site.
+// runAsMember runs a command as this member at a site. The member knows that silent nodes are off.
 func (o *org) runAsMember(at serviceEndpoint, code int, words string, args ...string) string {
 	o.Helper()
 	return o.run(code, words, append(args, "--url", at.url, "--service-cert", at.cert,
-		"--member-cert", o.cert(), "--member-key", "key.pem")...)
+		"--member-cert", o.cert(), "--member-key", "key.pem", "--accept", "SilentNodes")...)
 }
 
 func (o *org) submitShare(at serviceEndpoint, code int, words string, more ...string) {

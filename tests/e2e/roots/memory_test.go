@@ -45,7 +45,8 @@ func TestAMemoryWithAVaultNeverGoesBack(t *testing.T) {
 		c.openingProposalFile()))
 	sign := alice.command()
 	sign.Path, sign.Stdin = alice.file("vault"), strings.NewReader(alice.run(0, "value",
-		"gov", "vote", id, "--prepare", "vote.request", "--member-cert", alice.cert()))
+		"gov", "vote", id, "--prepare", "vote.request", "--member-cert", alice.cert(),
+		"--url", at.url, "--service-cert", at.cert))
 	fixture.Write(t, alice.file("answer.json"), fixture.Must(sign.Output())(t))
 	alice.run(4, "the transactions from "+first.String(), "gov", "vote", "--finish", "vote.request",
 		"--signature", "answer.json", "--url", at.url, "--service-cert", at.cert)

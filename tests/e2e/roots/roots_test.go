@@ -105,6 +105,11 @@ func TestALossThatMembersAcceptIsRecordedAndIsNoFork(t *testing.T) {
 	c.first.Kill()
 	n := c.Recover(older)
 	at := c.endpointAt(n)
+	// The first node is silent. That stops the ways by hand too, before the loss is recorded.
+	bob.run(4, "--accept SilentNodes", "gov", "propose", c.openingProposalFile(), "--vote",
+		"--accept-loss", first.String(), "--url", at.url, "--service-cert", at.cert,
+		"--member-cert", bob.cert(), "--member-key", "key.pem")
+	fixture.Equal(t, len(fixture.Must(memdir.In(bob.dir()).Losses())(t)), 0, "recorded losses")
 	alice.declineLoss(t, fixture.Must(n.Client())(t), first.Seqno)
 	id := proposalID.FindString(alice.runAsMember(at, 0, "recorded in", "gov", "propose",
 		c.openingProposalFile(),
@@ -151,7 +156,7 @@ func (o *org) declineLoss(t *testing.T, service *client.Client, from ledger.Seqn
 		Guard: &guard.Guard{
 			Memory: o.dir(), Accept: witness.Overrides{Loss: from},
 			ServiceCert: service.ServiceCert(), Service: service,
-			Notify: func(string) {},
+			Notify: func(string) {}, AcceptsSilence: true,
 		},
 		ConfirmSigning: func(_ context.Context, what string) error {
 			return errors.New("no: " + what)

@@ -42,7 +42,7 @@ func TestARecoveryTakesTheFollowersLedgerAndLeavesNoKeyringHere(t *testing.T) {
 	fixture.Equal(t, strings.Contains(started.Errs, "begins again"), false, started.Errs)
 	fixture.Contains(t, s.Export(), "deletes the copies of the ledger and the keyring")
 	s.Install("node")
-	alice.Run("concordat recover approve " + s.BackupPlace).Exits(0)
+	alice.Run("concordat recover approve --yes --accept SilentNodes " + s.BackupPlace).Exits(0)
 	await(t, alice, "concordat gov users", "clerk")
 	await(t, alice, "concordat status", "all is well")
 	s.Export()

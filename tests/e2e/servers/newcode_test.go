@@ -57,12 +57,12 @@ func TestABackupOfTheLastReleaseIsRecoveredWithThisProgram(t *testing.T) {
 		o.Follower.WaitOutput("it has a recovery")
 	}
 	for _, flags := range []string{"", wrong} {
-		bob.Run("concordat recover approve ../backup" + flags).Exits(4).PrintsStderr("other code than you know")
+		bob.Run("concordat recover approve --yes --accept SilentNodes ../backup" + flags).Exits(4).PrintsStderr("other code than you know")
 	}
 
-	first := alice.Start("concordat recover approve ../backup" + flag)
+	first := alice.Start("concordat recover approve --yes --accept SilentNodes ../backup" + flag)
 	for _, o := range list[1:] {
-		out := o.Run("concordat recover approve ../backup" + flag).Exits(0).Prints("concordat gov upgrade").Out
+		out := o.Run("concordat recover approve --yes --accept SilentNodes ../backup" + flag).Exits(0).Prints("concordat gov upgrade").Out
 		fixture.Equal(t, strings.Contains(out, "follower-key"), false, out)
 		fixture.Equal(t, strings.Contains(o.Follower.Output(), "approved the recovered"), false)
 		o.StartNode()

@@ -177,13 +177,13 @@ func TestTheWorkstationChecksARecoveryWithTheFollowersServer(t *testing.T) {
 	rival.Node.WaitOutput("the public ledger is read")
 
 	s.Stop("follower")
-	alice.Run("concordat recover approve").Exits(3).PrintsStderr("your follower does not answer")
-	alice.Run("concordat recover approve " + s.BackupPlace).Exits(4).PrintsStderr("--accept-loss")
+	alice.Run("concordat recover approve --yes --accept SilentNodes").Exits(3).PrintsStderr("your follower does not answer")
+	alice.Run("concordat recover approve --yes --accept SilentNodes " + s.BackupPlace).Exits(4).PrintsStderr("--accept-loss")
 	s.Start("follower")
 	alice.Follower.WaitOutput("serving the member's commands")
-	refusal := alice.Run("concordat recover approve").Exits(4).PrintsStderr("are missing").Errs
+	refusal := alice.Run("concordat recover approve --yes --accept SilentNodes").Exits(4).PrintsStderr("are missing").Errs
 	flag := regexp.MustCompile(`--accept-loss [\d.]+`).FindString(refusal)
-	alice.Run("concordat recover approve " + flag).Exits(0).Prints("the service is open")
+	alice.Run("concordat recover approve --yes --accept SilentNodes " + flag).Exits(0).Prints("the service is open")
 	await(t, alice, "concordat status", "your follower remembers")
 }
 

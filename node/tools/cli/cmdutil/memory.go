@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -26,8 +27,10 @@ import (
 // Every command that can help to open a recovered service has its flags.
 type MemoryFlags struct {
 	Path, AcceptLoss string
+	Accepted         Accepted
 
 	accept witness.Overrides
+	silent []string // the nodes that the member has accepted as off
 	cmd    *cobra.Command
 }
 
@@ -43,6 +46,7 @@ func (m *MemoryFlags) AddFlags(c *cobra.Command, env func(string) string) {
 		"go on although the recovered service did what members had not decided, from this transaction on; that stays in force")
 	c.Flags().BoolVar(&m.accept.KeyringLoss, "accept-keyring-loss", false,
 		"go on although no node of the recovered service has the keyring; sealed data is then unreadable")
+	m.Accepted.AddFlag(c)
 	m.cmd = c
 }
 
@@ -107,6 +111,10 @@ func (m *MemoryFlags) NewGuard(a *App, c *client.Client, member string) (*guard.
 		MemberID: member, Notify: func(text string) { fmt.Fprintln(a.Err, text) },
 	}
 	g.Accept.Loss, g.Accept.Code = from, true
+	g.AcceptsSilence = slices.Contains(m.Accepted, guard.SilentNodes)
+	g.OnSilent = func(ctx context.Context, nodes []string) error {
+		return m.AcceptSilent(ctx, a, nodes)
+	}
 	if m.cmd != nil { // a command without the flags sends nothing
 		line := commandLine{a, m.cmd}
 		g.KnownURLs = line.listKnownURLs()
@@ -115,6 +123,23 @@ func (m *MemoryFlags) NewGuard(a *App, c *client.Client, member string) (*guard.
 		}
 	}
 	return g, nil
+}
+
+// AcceptSilent names the silent nodes, and returns nil only if the member accepts them as off. An
+// answer at the terminal counts for the nodes that were named then.
+func (m *MemoryFlags) AcceptSilent(ctx context.Context, a *App, nodes []string) error {
+	nodes = Accepted(m.silent).Missing(nodes...)
+	if len(nodes) == 0 {
+		return nil
+	}
+	for _, node := range nodes {
+		fmt.Fprintln(a.Err, guard.SilenceWarning(node))
+	}
+	err := a.Accept(ctx, m.Accepted, guard.SilenceCheck, guard.SilentNodes)
+	if err == nil {
+		m.silent = append(m.silent, nodes...)
+	}
+	return err
 }
 
 // listKnownURLs returns the addresses in --url, and those that the flag hides.

@@ -61,17 +61,23 @@ func ShellWord(name string) string { return escape.Line(ShellQuote(name)) }
 
 // Confirm asks a question on standard error. Any answer but y or yes is a no.
 func (a *App) Confirm(ctx context.Context, question string) bool {
-	fmt.Fprintf(a.Err, "%s [y/N] ", question)
+	word := strings.ToLower(a.ask(ctx, question+" [y/N] "))
+	return word == "y" || word == "yes"
+}
+
+// ask prints a prompt on standard error, and returns the typed line, or "" if the context ends.
+func (a *App) ask(ctx context.Context, prompt string) string {
+	fmt.Fprint(a.Err, prompt)
 	answer := make(chan string, 1)
 	go func() { // ends with the line, or with the program
 		line, _ := bufio.NewReader(a.In).ReadString('\n')
-		answer <- strings.ToLower(strings.TrimSpace(line))
+		answer <- strings.TrimSpace(line)
 	}()
 	select {
-	case word := <-answer:
-		return word == "y" || word == "yes"
+	case line := <-answer:
+		return line
 	case <-ctx.Done():
-		return false
+		return ""
 	}
 }
 

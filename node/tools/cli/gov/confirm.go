@@ -3,6 +3,7 @@ package gov
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"concordat/node/client"
@@ -10,40 +11,48 @@ import (
 	"concordat/node/tools/govern/review"
 )
 
-// confirmYes shows the serious warnings before a ballot that may count as yes. At a terminal it
-// also asks the member, if `gov diff` cannot show all of the proposal, or cannot verify it.
+// confirmYes shows the serious warnings before a ballot that may count as yes. If `gov diff` cannot
+// show all of the proposal, or cannot verify it, the member must accept that by name.
 func (a app) confirmYes(ctx context.Context, f *memberFlags, id, ballot string) error {
 	if client.ReadBallot(ballot) == client.VoteNo {
-		return nil
-	}
-	if !a.CanPrompt() {
-		f.ifConnected(func(service *client.Client) { review.WriteSerious(ctx, a.Err, service, id) })
 		return nil
 	}
 	warnings, err := fetchSerious(ctx, f, id)
 	switch {
 	case errors.Is(err, client.ErrNotSigned):
 		return cmdutil.Refused(err)
-	case err != nil && f.prepare == "":
-		return err
-	case err != nil: // a request can be prepared without a service
+	case err != nil && f.prepare == "" && !slices.Contains(f.memory.Accepted, review.Unverified):
+		return fmt.Errorf("the proposal could not be read: %w (--accept %s votes without reading it)",
+			err, review.Unverified)
+	case err != nil: // a gateway may pass on only ballots, and --prepare needs no service
 		warnings = []client.Warning{{Code: review.Unverified,
 			Text: "The proposal could not be read: " + err.Error()}}
 	}
 	review.WriteWarnings(a.Err, warnings)
-	if slices.ContainsFunc(warnings, review.IsDoubt) && !a.Confirm(ctx,
-		"You may not have seen all that you sign. Vote anyway?") {
-		return errors.New("nothing was signed: `concordat gov show --full` prints all of the text")
+	var doubts []string
+	for _, w := range warnings {
+		if review.IsDoubt(w) {
+			doubts = append(doubts, w.Code)
+		}
 	}
-	return nil
+	return a.Accept(ctx, f.memory.Accepted,
+		"You may not have seen all that you sign: `concordat gov show --full` prints all of the text",
+		doubts...)
 }
 
+// fetchSerious returns the serious warnings about a proposal. A member who would vote without them
+// waits only briefly, so that no flood of reads can hold up an expulsion.
 func fetchSerious(ctx context.Context, f *memberFlags, id string) ([]client.Warning, error) {
 	service, err := f.Connect()
 	if err != nil {
 		return nil, err
 	}
 	defer service.Close()
+	if slices.Contains(f.memory.Accepted, review.Unverified) {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, review.MaxWarningWait)
+		defer cancel()
+	}
 	return review.FetchSerious(ctx, service, id)
 }
 

@@ -24,46 +24,56 @@ func atTerminal(t *testing.T, typed string, args ...string) fixture.CommandResul
 	})
 }
 
-func TestYesVotePromptsIfTheViewIsIncomplete(t *testing.T) {
+// A member at a terminal and a script must both accept a doubt by its name.
+func TestAYesStopsIfTheViewIsIncomplete(t *testing.T) {
 	n := newSignedNode(t)
 	request := filepath.Join(t.TempDir(), "vote.request")
-	// vote reports whether a question was asked, and whether a ballot was sent or prepared.
-	vote := func(typed string, more ...string) (asked, signed bool) {
-		n.asked = nil
-		_ = os.Remove(request)
-		got := atTerminal(t, typed, slices.Concat([]string{"gov", "vote", n.id}, more)...)
-		_, err := os.Stat(request)
-		return strings.Contains(got.Errs, "[y/N]"),
-			err == nil || strings.Contains(strings.Join(n.asked, " "), ":submit")
-	}
-	check := func(typed string, wantAsked, wantSigned bool) {
+	// check votes in each way, and looks whether a ballot was sent or prepared.
+	check := func(answer string, want bool, more ...string) {
 		t.Helper()
 		prepare := slices.Concat(n.flags[:6], []string{"--prepare", request})
 		for _, flags := range [][]string{n.flags, prepare} {
-			asked, signed := vote(typed, flags...)
-			fixture.Equal(t, [2]bool{asked, signed}, [2]bool{wantAsked, wantSigned}, flags)
+			args := slices.Concat([]string{"gov", "vote", n.id}, flags, more)
+			for _, vote := range []func() fixture.CommandResult{
+				func() fixture.CommandResult { return atTerminal(t, answer, args...) },
+				func() fixture.CommandResult { return runCLI(t, append(args, "--accept", answer)...) },
+			} {
+				n.asked = nil
+				_ = os.Remove(request)
+				got := vote()
+				_, err := os.Stat(request)
+				isSent := strings.Contains(strings.Join(n.asked, " "), ":submit")
+				fixture.Equal(t, err == nil || isSent, want, answer, got)
+			}
 		}
 	}
 	n.propose(harmless)
-	check("", false, true)
-	for _, doubt := range []func(){
-		func() { n.preview(object{"omitted": object{"rows": object{"public:t": 2}}}) },
-		func() { delete(n.answers, n.path("/preview")) },
-		func() { delete(n.answers, n.path("/signature")) },
-		func() { n.propose(encodeProposal(t, setConstitution(constitution.Default()))) },
+	check("", true)
+	for _, c := range []struct {
+		name  string
+		doubt func()
+	}{
+		{"Incomplete", func() { n.preview(object{"omitted": object{"rows": object{"public:t": 2}}}) }},
+		{"Incomplete", func() { delete(n.answers, n.path("/preview")) }},
+		{"Unverified", func() { delete(n.answers, n.path("/signature")) }},
+		{"PreviewDiffers", func() { n.propose(encodeProposal(t, setConstitution(constitution.Default()))) }},
 	} {
 		n.propose(harmless)
-		doubt()
-		check("", true, false)
-		check("y", true, true)
+		c.doubt()
+		n.flags.gov(t, "vote", n.id, "--yes").Exits(cmdutil.ExitRefused).
+			PrintsStderr("WARNING "+c.name, "--accept "+c.name)
+		check("y", false)
+		check("SilentNodes", false)
+		check(c.name, true)
 	}
-	asked, signed := vote("", append([]string{"--no"}, n.flags...)...)
-	fixture.Equal(t, !asked && signed, true, "a no")
-	n.flags[:6].gov(t, "vote", n.id, "--prepare", request).Exits(cmdutil.ExitOK).
-		PrintsStderr("WARNING PreviewDiffers") // and asks nothing, without a terminal
+	check("", true, "--no")
 
-	n.answers[n.path("/actions")] = harmless
-	check("y", false, false)
+	n.answers[n.path("/actions")] = harmless // which the proposer has not signed
+	check("Unverified", false, "--accept", "Unverified,Incomplete,PreviewDiffers")
+
+	delete(n.answers, n.path("/actions"))
+	check("", false)
+	check("", true, "--accept", "Unverified")
 }
 
 func TestAYesShowsTheSeriousWarnings(t *testing.T) {

@@ -175,7 +175,7 @@ func TestVoteThatEndsTheSession(t *testing.T) {
 		}
 		p.ServeHTTP(w, r)
 	}))
-	got := flags.gov(t, "vote", "p1").Exits(cmdutil.ExitOK).PrintsNoStderr().
+	got := flags.gov(t, "vote", "p1", "--no").Exits(cmdutil.ExitOK).PrintsNoStderr().
 		Prints("transaction 2.9, committed")
 	fixture.Equal(t, lost, 0, got)
 }
@@ -189,7 +189,7 @@ func TestVoteOnANodeThatStops(t *testing.T) {
 		}
 		p.ServeHTTP(w, r)
 	}))
-	flags.gov(t, "vote", "p1").Exits(cmdutil.ExitNotReady).Prints("not committed yet").
+	flags.gov(t, "vote", "p1", "--no").Exits(cmdutil.ExitNotReady).Prints("not committed yet").
 		PrintsStderr("the service recorded it as transaction 2.9", "--url")
 }
 

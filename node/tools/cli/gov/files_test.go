@@ -76,7 +76,7 @@ func TestKeysWithAPassphrase(t *testing.T) {
 		"with a blank more": {"correct horse \n", "the passphrase does not open it", cmdutil.ExitError},
 		"none":              {"\n", "0 lines with a passphrase: want 1 to 16", cmdutil.ExitError},
 	} {
-		got := flags.gov(t, "vote", "p1", "--passphrase-file",
+		got := flags.gov(t, "vote", "p1", "--no", "--passphrase-file",
 			fixture.Save(t, "phrase", tt.phrases)).Exits(tt.code).PrintsStderr(tt.want)
 		if strings.Contains(got.Errs, "hunter2") {
 			t.Errorf("%+v %+v %+v", what, tt.want, got)
@@ -89,14 +89,14 @@ func TestKeysWithAPassphrase(t *testing.T) {
 	for phrase, want := range map[string]int{
 		windows: cmdutil.ExitOK, "J\xfcrg": cmdutil.ExitError,
 	} {
-		got := flags.gov(t, "vote", "p1", "--passphrase-file",
+		got := flags.gov(t, "vote", "p1", "--no", "--passphrase-file",
 			fixture.Save(t, "phrase", phrase+"\n")).Exits(want)
 		if strings.Contains(got.Errs, "0xfc") {
 			t.Errorf("%+v %+v", phrase, got)
 		}
 	}
-	flags.gov(t, "vote", "p1", "--passphrase-file", fixture.Save(t, "phrase", utf16Of("hunter2")[2:])).
+	flags.gov(t, "vote", "p1", "--no", "--passphrase-file", fixture.Save(t, "phrase", utf16Of("hunter2")[2:])).
 		Exits(cmdutil.ExitError).PrintsStderr("without a byte-order mark")
-	flags.gov(t, "vote", "p1").Exits(cmdutil.ExitError).
+	flags.gov(t, "vote", "p1", "--no").Exits(cmdutil.ExitError).
 		PrintsStderr(file + ": it is encrypted with a passphrase: there is no terminal to ask for it: name a file that holds it with --passphrase-file")
 }

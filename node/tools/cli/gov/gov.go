@@ -260,8 +260,9 @@ func (a app) voteCmd() *cobra.Command {
 		Short: "Vote on an open proposal",
 		Long: "Votes for the proposal, or against it with --no. --ballot submits a script of your own, which exports vote(proposal, proposerId).\n" +
 			"Look first: `concordat gov diff PROPOSAL_ID` shows what the proposal would do. A vote repeats its serious warnings on\n" +
-			"standard error. If `gov diff` cannot show all of it, or cannot verify it, a vote at a terminal asks before it signs\n" +
-			"anything but a no. So does a vote with a short id, since another proposal may have had the same first digits.",
+			"standard error. If `gov diff` cannot show all of it, or cannot verify it, nothing but a no is signed until you accept that\n" +
+			"warning by its name: at the question, or with --accept. A vote with a short id asks too, or needs --yes, since another\n" +
+			"proposal may have had the same first digits.",
 		Example: "  concordat gov vote 2f1a… --member-cert bob_cert.pem --member-key bob_privk.pem\n" +
 			"  concordat gov vote 2f1a… --prepare vote.request --member-cert bob_cert.pem > to_sign.json",
 		Args:              f.unlessFinished(cmdutil.ExactArgs(1, "the proposal's id")),
@@ -310,6 +311,9 @@ func (a app) runVote(ctx context.Context, f *voteFlags, args []string) error {
 		return err
 	}
 	if f.prepare != "" {
+		if _, err := f.readMemberCert(); err != nil { // before the member is asked anything
+			return err
+		}
 		f.ifConnected(func(service *client.Client) {
 			a.showOverviewBeforeVote(ctx, service, id)
 			err = a.checkVoted(ctx, &f.memberFlags, service, id, text)

@@ -75,7 +75,7 @@ func startService(t *testing.T, h http.Handler) serviceArgs {
 
 // mutatingCommands are the commands that change something.
 var mutatingCommands = [][]string{
-	{"vote", "p1"}, {"vote", "p1", "--no"}, {"withdraw", "p1"}, {"activate"},
+	{"vote", "p1", "--no"}, {"withdraw", "p1"}, {"activate"},
 }
 
 func TestCommandsWaitForCommit(t *testing.T) {
@@ -84,7 +84,7 @@ func TestCommandsWaitForCommit(t *testing.T) {
 		got := flags.gov(t, line...).Exits(cmdutil.ExitOK).Prints("transaction 2.9, committed)")
 		fixture.Equal(t, got.Errs != "", line[0] == "activate", got) // it prints the overview
 	}
-	flags.gov(t, "vote", "p1").Exits(cmdutil.ExitOK).
+	flags.gov(t, "vote", "p1", "--no").Exits(cmdutil.ExitOK).
 		PrintsOnly("p1 Accepted: 1 ballot, aaaaaaaa… yes, b no (transaction 2.9, committed)\n")
 }
 
@@ -132,7 +132,7 @@ func TestServiceRefuses(t *testing.T) {
 		`500 InternalError "Broken."`:                                  cmdutil.ExitError,
 	} {
 		flags := startService(t, &fakeService{status: "Committed", refuse: refuse})
-		for _, line := range append(mutatingCommands, []string{"show"}, []string{"show", "p1"}) {
+		for _, line := range append([][]string{{"vote", "p1"}, {"show"}, {"show", "p1"}}, mutatingCommands...) {
 			as := flags
 			if line[0] == "show" {
 				as = flags[:4]

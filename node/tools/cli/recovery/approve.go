@@ -46,8 +46,8 @@ func (a app) approveCmd() *cobra.Command {
 			"    --pin, or else what members had listed in your follower's copy of the ledger, or that of --new-code.\n" +
 			"It must also continue the ledger as your follower verified it. --accept-loss gives missing transactions up.\n" +
 			"And no known address may show the earlier service with a primary. --accept-fork opens a second service beside it.\n" +
-			"A node that is silent may still run, so the command names each, and asks whether it is off. With --yes, or without a\n" +
-			"terminal, it names them and goes on.\n\n" +
+			"A node that is silent may still run, so the command names each, and stops until you accept that: type SilentNodes at\n" +
+			"its question, or give --accept SilentNodes. Without a terminal it also needs --yes.\n\n" +
 			"With BACKUP it first rebuilds the working folder from your keys, as `recover start` does. `concordat up` then runs it.\n" +
 			"If that backup, your follower or a node has a longer ledger, it says whom the recovery brings back.\n\n" +
 			"Exit code 3: the service is not open yet. Exit code 4: it failed a check.",
@@ -69,7 +69,7 @@ func (a app) approveCmd() *cobra.Command {
 	f.addFlags(c, a.Env)
 	f.backup.addFlags(c, a.Env)
 	f.newCode.addFlag(c)
-	c.Flags().BoolVar(&f.yes, "yes", false, "do not ask at a terminal")
+	c.Flags().BoolVar(&f.yes, "yes", false, "help to open a service that passes all checks, without a question")
 	c.Flags().BoolVar(&f.wait, "wait", true, "wait for nodes and members until the service is open")
 	c.Flags().DurationVar(&f.timeout, "timeout", approveTimeout,
 		"how long to wait; exit code 3 if that was not long enough")
@@ -167,7 +167,7 @@ func withExitCode(err error) error {
 	return cmdutil.WithGuardExitCode(err)
 }
 
-// approver is the approve.Person at a terminal.
+// approver is the approve.Person at a terminal, or behind the flags of a script.
 type approver struct {
 	app
 	flags   *approveFlags
@@ -184,8 +184,19 @@ func (p *approver) TellWait(reason string) {
 
 func (p *approver) Show(k *approve.Kept) { writeKept(p.Err, k) }
 
-func (p *approver) Agrees(ctx context.Context, silent []string) bool {
-	return p.flags.yes || !p.CanPrompt() || p.Confirm(ctx, approvalQuestion(silent))
+func (p *approver) Agrees(ctx context.Context, silent []string) error {
+	err := p.flags.memory.AcceptSilent(ctx, p.App, silent)
+	switch {
+	case p.flags.yes:
+		return err
+	case !p.CanPrompt() && err != nil:
+		return fmt.Errorf("%w --yes", err)
+	case !p.CanPrompt():
+		return cmdutil.Usagef("nothing was signed, since there is no terminal to confirm at: add --yes to help to open this service")
+	case err == nil && !p.Confirm(ctx, "Help to open this service?"):
+		return approve.ErrDeclined
+	}
+	return err
 }
 
 func (p *approver) FindUndone(ctx context.Context, c *client.Client,
@@ -194,15 +205,6 @@ func (p *approver) FindUndone(ctx context.Context, c *client.Client,
 	h, closeHand := restore.OpenHand(ctx, f.backup.activeProfile(), f.memory.Path, f.backup.name)
 	defer closeHand()
 	return h.Undone(ctx, recoveryplan.NodeLedger(c), last)
-}
-
-// approvalQuestion takes one answer, also if nodes are silent, as scripts at a terminal expect.
-func approvalQuestion(silent []string) string {
-	const question = "Help to open this service?"
-	if len(silent) == 0 {
-		return question
-	}
-	return "Is each silent node off? Answer yes only if its operator has told you so.\n" + question
 }
 
 func writeKept(w io.Writer, k *approve.Kept) {

@@ -81,6 +81,7 @@ func (a app) runConsole(ctx context.Context, f *consoleFlags) error {
 	if c.Guard, err = f.memory.NewGuard(a.App, c.Service, ""); err != nil {
 		return err
 	}
+	c.Guard.OnSilent = nil // the console reads the terminal itself, so only the flag counts
 	if c.Member != nil {
 		c.Folder = filepath.Dir(f.signer.MemberCert)
 		c.Guard.Member, c.Guard.MemberID = c.Member, c.Member.ID

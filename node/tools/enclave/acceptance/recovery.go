@@ -54,7 +54,7 @@ func (s *service) recoverByShare(ctx context.Context) error {
 	if err := s.cutPower(ctx); err != nil {
 		return err
 	}
-	if err := s.run(ctx, member, words("recover approve --yes")); err != nil {
+	if err := s.run(ctx, member, words("recover approve --yes --accept SilentNodes")); err != nil {
 		return err
 	}
 	return s.checkRecovered(ctx)

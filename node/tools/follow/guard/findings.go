@@ -21,17 +21,16 @@ import (
 )
 
 // Examine asks the member's followers about a successor, and every known address for a service that
-// runs beside it.
+// runs beside it. It also returns the names of the nodes that gave no answer.
 func (g *Guard) Examine(ctx context.Context, info *client.ServiceInfo, service string,
-	memories []*memdir.Memory) (witness.Findings, error) {
-	var found witness.Findings
+	memories []*memdir.Memory) (found witness.Findings, silent []string, err error) {
 	search := new(running.Search)
 	search.AddCerts(g.KnownCerts)
 	search.AddURLs(g.KnownURLs...)
 	for _, m := range memories {
 		root, err := m.RootWithCheckpoints()
 		if err != nil {
-			return found, fmt.Errorf("the memory of your follower: %w", err)
+			return found, nil, fmt.Errorf("the memory of your follower: %w", err)
 		}
 		search.AddRoot(root)
 		if status, err := m.Status(); err == nil { // a copy of a root has none
@@ -41,16 +40,16 @@ func (g *Guard) Examine(ctx context.Context, info *client.ServiceInfo, service s
 	}
 	nodes, err := g.searchLedger(ctx, search)
 	if err != nil {
-		return found, err
+		return found, nil, err
 	}
 	if isRecovering(info) {
 		if found.Keyring, err = g.fetchKeyringGap(ctx); err != nil {
-			return found, err
+			return found, nil, err
 		}
 	}
 	found.Running = search.FindRunning(ctx, service)
-	g.reportSilent(ctx, search.Unanswered, nodes)
-	return found, ctx.Err() // probes that were cut short show nothing
+	silent = listSilent(ctx, search.Unanswered, nodes)
+	return found, silent, ctx.Err() // probes that were cut short show nothing
 }
 
 // listURLs returns the addresses of the follower's sources, and of the nodes in its copy.

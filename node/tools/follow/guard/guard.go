@@ -67,8 +67,11 @@ type Guard struct {
 	Notify func(text string)
 	// OnRisk, unless nil, gets the accepted risks other than losses, in the place of Notify.
 	OnRisk func(risk string)
-	// OnSilent, unless nil, gets each node that gave no answer, in the place of Notify.
-	OnSilent func(node string)
+	// AcceptsSilence: the member has accepted SilentNodes.
+	AcceptsSilence bool
+	// OnSilent, unless nil, decides about the nodes that gave no answer, in the place of
+	// AcceptsSilence. An error refuses the service.
+	OnSilent func(ctx context.Context, nodes []string) error
 }
 
 // Memories returns the memories that the guard checks. A nil guard has none.
@@ -173,9 +176,11 @@ func (g *Guard) checkSameService(info *client.ServiceInfo) error {
 }
 
 // CheckReadOnly does the same as Check, also for a service that is open. It is for a member who
-// sends nothing, so it leaves no checkpoint.
+// sends nothing, so it leaves no checkpoint, and only names silent nodes.
 func (g *Guard) CheckReadOnly(ctx context.Context, info *client.ServiceInfo) (ledger.Seqno, error) {
-	return g.withCertifiedService(ctx).checkMemories(ctx, info, false)
+	looking := *g.withCertifiedService(ctx)
+	looking.AcceptsSilence, looking.OnSilent = true, nil
+	return looking.checkMemories(ctx, info, false)
 }
 
 func (g *Guard) checkMemories(ctx context.Context, info *client.ServiceInfo,
@@ -191,7 +196,17 @@ func (g *Guard) checkMemories(ctx context.Context, info *client.ServiceInfo,
 	if s.Successor, s.Service, err = g.fetchSuccessor(ctx, info); err != nil {
 		return 0, err
 	}
-	if s.found, err = g.Examine(ctx, info, s.Service, memories); err != nil {
+	var silent []string
+	if s.found, silent, err = g.Examine(ctx, info, s.Service, memories); err != nil {
+		return 0, err
+	}
+	// The member is asked only about a service that passes, and before a loss is recorded.
+	for _, m := range memories {
+		if _, _, err := decide(m, s, &g.Accept); err != nil {
+			return 0, err
+		}
+	}
+	if err := g.checkSilent(ctx, silent); err != nil {
 		return 0, err
 	}
 	for _, m := range memories {
@@ -224,7 +239,7 @@ func (g *Guard) checkWithoutMemory(ctx context.Context, info *client.ServiceInfo
 	if !isRecovering(info) {
 		return g.checkNotJoining(ctx)
 	}
-	found, err := g.Examine(ctx, info, verified.KeyID([]byte(info.Certificate)), nil)
+	found, silent, err := g.Examine(ctx, info, verified.KeyID([]byte(info.Certificate)), nil)
 	if err != nil {
 		return err
 	}
@@ -234,7 +249,7 @@ func (g *Guard) checkWithoutMemory(ctx context.Context, info *client.ServiceInfo
 		return newUnsafeError(r.Refusal)
 	}
 	g.warnOfRisks(&r)
-	return nil
+	return g.checkSilent(ctx, silent)
 }
 
 // checkNotJoining refuses a node that may show the old service open, and forward to a new one.

@@ -1,11 +1,12 @@
-// silent.go names the nodes whose answers a member's command has missed. Silence shows no service,
-// but only a person can know that such a node is off.
+// silent.go stops a member's command at nodes whose answers it has missed. Silence shows no
+// service, but only a person can know that such a node is off.
 
 package guard
 
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -19,13 +20,43 @@ import (
 	"concordat/node/tools/follow/internal/running"
 )
 
-// SilenceWarning returns the line about a node that Guard.OnSilent has named.
+const (
+	// SilentNodes is the name by which a member accepts that the earlier service may still run on
+	// nodes that do not answer.
+	SilentNodes = "SilentNodes"
+	// SilenceCheck is what the member must do before accepting that.
+	SilenceCheck = "Ask the operator of each silent node whether it is off"
+)
+
+// SilenceWarning returns the line about a silent node.
 func SilenceWarning(node string) string {
 	return "warning: " + node + " is silent: make sure that it is off, or the earlier service may still run there"
 }
 
-func (g *Guard) reportSilent(ctx context.Context, unanswered map[string]error,
-	nodes []client.NodeInfo) {
+// checkSilent refuses a service beside silent nodes, unless the member accepts them.
+func (g *Guard) checkSilent(ctx context.Context, nodes []string) error {
+	switch {
+	case len(nodes) == 0:
+		return nil
+	case g.OnSilent != nil:
+		return g.OnSilent(ctx, nodes)
+	case !g.AcceptsSilence:
+		return fmt.Errorf("%w: no answer came from %s, where the earlier service may still run. Nothing was sent. %s. To go on, add --accept %s",
+			ErrUnsafe, strings.Join(nodes, ", "), SilenceCheck, SilentNodes)
+	}
+	for _, node := range nodes {
+		if g.OnRisk != nil {
+			g.OnRisk("the earlier service may still run on " + node)
+		} else {
+			g.Notify(SilenceWarning(node))
+		}
+	}
+	return nil
+}
+
+// listSilent names the nodes that gave no answer, in words that are safe to show.
+func listSilent(ctx context.Context, unanswered map[string]error,
+	nodes []client.NodeInfo) (names []string) {
 	urls := slices.Sorted(maps.Keys(unanswered))
 	boots := make([]bool, len(urls))
 	var all sync.WaitGroup
@@ -42,12 +73,9 @@ func (g *Guard) reportSilent(ctx context.Context, unanswered map[string]error,
 		}
 	}
 	for _, node := range nameSilent(silent, nodes) {
-		if g.OnSilent != nil {
-			g.OnSilent(escape.Line(node))
-		} else if g.Notify != nil {
-			g.Notify(SilenceWarning(escape.Line(node)))
-		}
+		names = append(names, escape.Line(node))
 	}
+	return names
 }
 
 // isInNoService reports whether a node that boots answers at an address. It has no TLS yet.

@@ -15,8 +15,8 @@ import (
 	"concordat/node/client"
 )
 
-// maxWarningWait bounds the wait for a preview, so that no flood of reads can hold up a vote.
-const maxWarningWait = 10 * time.Second
+// MaxWarningWait bounds the wait for a preview, so that no flood of reads can hold up a vote.
+const MaxWarningWait = 10 * time.Second
 
 // FetchSerious returns the warnings of the rank Danger about an open proposal.
 func FetchSerious(ctx context.Context, service *client.Client,
@@ -42,7 +42,7 @@ func FetchSerious(ctx context.Context, service *client.Client,
 // WriteSerious writes those warnings for a member who is asked no question. The vote goes ahead
 // without them if the node does not show the proposal in time.
 func WriteSerious(ctx context.Context, w io.Writer, service *client.Client, id string) {
-	ctx, cancel := context.WithTimeout(ctx, maxWarningWait)
+	ctx, cancel := context.WithTimeout(ctx, MaxWarningWait)
 	defer cancel()
 	warnings, _ := FetchSerious(ctx, service, id) // the vote reports a proposal that is missing
 	if ctx.Err() != nil {

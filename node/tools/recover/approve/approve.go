@@ -59,9 +59,9 @@ type Person interface {
 	// FindUndone returns what a successor takes back that continues the ledger after last.
 	FindUndone(ctx context.Context, c *client.Client, last ledger.TxID) *recoveryplan.Undone
 	// Show gets a successor that has passed all checks. Agrees is then asked whether to help it,
-	// although some nodes of the earlier service are silent.
+	// although some nodes of the earlier service are silent. An error is a no.
 	Show(*Kept)
-	Agrees(ctx context.Context, silent []string) bool
+	Agrees(ctx context.Context, silent []string) error
 	// ListStepsLeft returns what a member should do now that the service is open.
 	ListStepsLeft(ctx context.Context, c *client.Client, member string) []string
 }
@@ -188,16 +188,16 @@ func (r *Approval) review(ctx context.Context, n *contact) error {
 	}
 	g.OnRisk = func(risk string) { kept.Risks = append(kept.Risks, risk) }
 	var silent []string
-	g.OnSilent = func(node string) { silent = append(silent, node) }
+	g.OnSilent = func(_ context.Context, nodes []string) error {
+		silent = nodes
+		return nil
+	}
 	if kept.LostFrom, err = g.Check(ctx, n.info); err != nil {
 		return err
 	}
 	r.o.Person.Show(kept)
-	for _, node := range silent {
-		r.tell(guard.SilenceWarning(node))
-	}
-	if !r.o.Person.Agrees(ctx, silent) {
-		return ErrDeclined
+	if err := r.o.Person.Agrees(ctx, silent); err != nil {
+		return err
 	}
 	r.report.Kept, r.report.Silent = kept, silent
 	return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/elliptic"
 	"crypto/rand"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"testing"
@@ -124,9 +125,12 @@ func (s *scene) Tell(text string) { s.t.Log(text) }
 func (s *scene) TellWait(string)  {}
 func (s *scene) Show(*Kept)       {}
 
-func (s *scene) Agrees(context.Context, []string) bool {
+func (s *scene) Agrees(context.Context, []string) error {
 	s.reach(afterReview)
-	return !s.declines
+	if s.declines {
+		return ErrDeclined
+	}
+	return nil
 }
 
 func (s *scene) FindUndone(context.Context, *client.Client, ledger.TxID) *recoveryplan.Undone {
@@ -281,6 +285,11 @@ var hostileSuccessors = map[string]struct {
 	"commitments of another dealing": {[]moment{afterKey}, func(s *scene) {
 		_, s.dealt.Commitments = deal(s.t)
 	}, ErrWrongShare, "is wrong"},
+	"a node that falls silent": {late, func(s *scene) {
+		off := httptest.NewTLSServer(nil)
+		off.Close()
+		s.knownURLs = []string{off.URL}
+	}, guard.ErrUnsafe, "--accept SilentNodes"},
 	"a member who says no": {early, func(s *scene) { s.declines = true }, ErrDeclined, "nothing"},
 	"a member without its key": {early, func(s *scene) {
 		s.status, s.OpenShare = statusWaiting, nil
