@@ -64,6 +64,8 @@ type Genesis struct {
 	FounderSignature []byte
 	// Attempt is the row of tables.FoundingAttempt.
 	Attempt uint64
+	// IsClosed closes the service to strangers from its first entry on.
+	IsClosed bool
 }
 
 // Check checks the founding configuration without writing anything. Its errors are about the
@@ -116,6 +118,11 @@ func (g *Genesis) Write(tx *kv.Tx) error {
 	}
 	if g.isPostQuantum() {
 		if err := tables.PostQuantum.Put(tx, tables.PostQuantumRule{}); err != nil {
+			return err
+		}
+	}
+	if g.IsClosed {
+		if err := tables.ClosedService.Put(tx, tables.ClosedServiceRule{}); err != nil {
 			return err
 		}
 	}

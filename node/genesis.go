@@ -143,7 +143,7 @@ func (n *genesisStarter) buildGenesis() (*governance.Genesis, error) {
 		ServiceCert: string(n.id.service.cert),
 		ServiceData: serviceData, NodeID: n.id.node.ID(), Node: info,
 		EndorsedCert: string(n.id.service.endorsed), Trust: trust, Operators: operators,
-		FounderSignature: signature, Attempt: n.attempt,
+		FounderSignature: signature, Attempt: n.attempt, IsClosed: o.Config.Command.Start.Closed,
 	}, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"concordat/governance"
 	"concordat/governance/certs"
 	"concordat/governance/features"
+	"concordat/governance/readers"
 	"concordat/governance/recoverytx"
 	"concordat/ledger"
 	"concordat/ledger/answer"
@@ -70,6 +71,9 @@ func (n *Node) wireEndpoints() (err error) {
 			n.conditions.Refused(conditions.Route{}, frontend.CodeSessionCapExhausted)
 		},
 		ForcesHybrid: n.newHybridOverride(),
+		DemandsTLS13: func() bool {
+			return n.currentReplica() != nil && config.Frontend.IsFullyClosed()
+		},
 	})
 	n.wireConditions()
 	return nil
@@ -137,6 +141,7 @@ func (n *Node) endpointsConfig(files *snapshots.Files) endpoints.Config {
 			MaxUncommitted: o.Config.Consensus.MaxUncommitted, DiskFull: n.disks.RefusesWrites,
 			Budget: n.budget, Writes: n.writes, Erasure: n.keyring, Conditions: &n.conditions,
 			Receipts: n.history.Receipts, Log: o.Log, Observe: o.Observe,
+			IsFullyClosed:    readers.WatchFullyClosed(begin),
 			CompactResponses: features.WatchFormat(begin, features.CompactResponses),
 			Welcome: endpoints.Welcome(n.rpc.Published, n.serviceCert.Load,
 				func(i *server.Interface) *x509.Certificate { return n.server.Certificate(i) }),

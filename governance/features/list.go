@@ -7,11 +7,20 @@ import (
 	"slices"
 
 	"concordat/governance/tables"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/kv"
 )
 
 // CompactResponses is the format in which the responses of idempotency keys have packed claims.
 const CompactResponses = "compact_responses"
+
+// These features take effect once each seat has them, so no seat is lost for the lack of one.
+const (
+	// ClosedGovernance is all that a closed service does beyond hiding its files and metrics.
+	ClosedGovernance = "closed_governance"
+	// DeferredAuthority is a new certificate authority that waits until a leaver is locked out.
+	DeferredAuthority = "deferred_authority"
+)
 
 // Feature is one thing that an app or a rule can use.
 type Feature struct {
@@ -74,6 +83,10 @@ var all = []Feature{
 	// The compact rows themselves are no use of the feature: an earlier node refuses their repeats,
 	// and misreads nothing. But it would take the sizes of an app that asks for them as malformed.
 	{CompactResponses, "0.7.0", hasStoredBytes},
+
+	{"token_audience", "0.8.0", anyRow(tables.EndpointsTable, namesAudience)},
+	{ClosedGovernance, "0.8.0", isNeverUsed},
+	{DeferredAuthority, "0.8.0", isNeverUsed},
 }
 
 // Used returns the names of the features that a state uses, and that some program may lack.
@@ -103,3 +116,11 @@ func hasStoredBytes(tx *kv.Tx) bool {
 		return anyRow(table, isCompact)(tx)
 	})
 }
+
+func namesAudience(endpoint []byte) bool {
+	doc, _ := jsondoc.Parse(endpoint) // no node serves a row that is not JSON
+	audience, found := doc.Lookup("audience")
+	return found && string(audience.Append(nil)) != "false"
+}
+
+func isNeverUsed(*kv.Tx) bool { return false }

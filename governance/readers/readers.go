@@ -1,10 +1,11 @@
-// Package readers decides who may fetch the files and metrics of a service that members have closed
-// to strangers (docs/spec/confidential.md). The package is pure.
+// Package readers decides who may read the files, the metrics and the governance of a service that
+// is closed to strangers (docs/spec/confidential.md). The package is pure.
 package readers
 
 import (
 	"crypto/x509"
 
+	"concordat/governance/features"
 	"concordat/governance/followerkey"
 	"concordat/governance/organisation"
 	"concordat/governance/tables"
@@ -12,8 +13,18 @@ import (
 	"concordat/ledger/kv"
 )
 
-// IsClosed reports whether members voted set_closed_service.
+// IsClosed reports whether the service was founded closed, or members voted set_closed_service.
 func IsClosed(tx *kv.Tx) bool { return tx.Map(tables.ClosedServiceTable).Has(tables.Z8) }
+
+// WatchFullyClosed returns a function that reports whether the newest state of a store is closed,
+// and all seats run a program that closes more than files and metrics. A node that does not would
+// serve strangers anyway, and the commands of its organisation present no key for the rest.
+func WatchFullyClosed(begin func() *kv.Tx) func() bool {
+	isLenient := features.Watch(begin, func(tx *kv.Tx) bool {
+		return !IsClosed(tx) || !features.IsInAllSeats(tx, features.ClosedGovernance)
+	})
+	return func() bool { return !isLenient() }
+}
 
 // Admits reports whether a certificate is an operator's, or has the key of a member, a follower or
 // a voted reader. A follower has no certificate until it has read the ledger, so the key counts.

@@ -18,8 +18,7 @@ import (
 
 // CheckHandlers loads the modules as a node does for a first request, and looks for the function of
 // each endpoint. A missing one is an error: the endpoint would answer 500. Code that is probably a
-// mistake gives a warning. CCF deploys both, and so does a node. The warnings begin with those of
-// CheckProperties.
+// mistake gives a warning. CCF deploys both, and so does a node.
 func (b *Bundle) CheckHandlers(ctx context.Context) (warnings []string, err error) {
 	return b.checkHandlers(ctx, false)
 }
@@ -36,7 +35,6 @@ func (b *Bundle) checkHandlers(ctx context.Context, mustLoad bool) (warnings []s
 	if err := json.Unmarshal(b.Metadata, &metadata); err != nil {
 		return nil, withFileName(metadataFile, err)
 	}
-	warnings = CheckProperties(b.Metadata)
 	if slices.ContainsFunc(b.Modules, func(m Module) bool { return runtime.Refuses(m.Module) }) {
 		return warnings, runtime.ErrForeign
 	}

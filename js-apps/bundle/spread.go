@@ -7,12 +7,13 @@ import (
 	"concordat/ledger/padding"
 )
 
-// SpreadSettings moves web_globals, await_promise, decode_query and confidential from the top level
-// of an app.json into its endpoints, since a service stores only those. Any other text is returned
-// as it is.
+// SpreadSettings moves web_globals, await_promise, decode_query, audience and confidential from the
+// top level of an app.json into its endpoints, since a service stores only those. Any other text is
+// returned as it is.
 func SpreadSettings(metadata []byte) []byte {
 	metadata = spreadProperty(SpreadWebGlobals(metadata), "await_promise", isBool)
 	metadata = spreadProperty(metadata, "decode_query", isBool)
+	metadata = spreadProperty(metadata, "audience", isAudience)
 	return spreadProperty(metadata, padding.Property, func(json.RawMessage) bool { return true })
 }
 

@@ -41,6 +41,7 @@ func validateBundle(b *Bundle) error {
 		WebGlobals json.RawMessage                       `json:"web_globals"`
 		Await      json.RawMessage                       `json:"await_promise"`
 		Decode     json.RawMessage                       `json:"decode_query"`
+		Audience   json.RawMessage                       `json:"audience"`
 	}
 	if err := json.Unmarshal(b.Metadata, &metadata); err != nil {
 		return withFileName(metadataFile, withJSONPosition(b.Metadata, err))
@@ -58,6 +59,9 @@ func validateBundle(b *Bundle) error {
 		return fmt.Errorf("%s: decode_query must be true or false", metadataFile)
 	}
 	sizes, err := padding.Read(b.Metadata)
+	if _, bad := ParseAudience(metadata.Audience); bad != nil {
+		err = bad
+	}
 	if err != nil {
 		return withFileName(metadataFile, err)
 	}
@@ -221,8 +225,21 @@ var propertyRules = []propertyRule{
 	{"web_globals", true, "true or false", isBool},
 	{"serve_events", true, `true or false, or "organisation"`, isEventsSwitch},
 	{"signed_target", true, "true or false", isBool},
+	{"audience", true, audienceForms, isAudience},
 	{"await_promise", true, "true or false", isBool},
 	{"decode_query", true, "true or false", isBool},
+}
+
+// EndpointProperties returns the names of all properties that a node reads of an endpoint.
+func EndpointProperties() []string {
+	names := []string{
+		"idempotency_key", "indexed_maps", "models", "provable", "receipt_format", "respond_after",
+		"recurring", padding.Property,
+	}
+	for _, rule := range propertyRules {
+		names = append(names, rule.name)
+	}
+	return names
 }
 
 // DefaultForwarding returns forwarding_required for an endpoint that leaves it out, from its

@@ -49,6 +49,17 @@ func IdentityCert(random io.Reader, key *PrivateKey, name string, w Validity) ([
 // NewMember makes a P-384 identity and an RSA encryption pair, for a member who takes part in
 // recovery.
 func NewMember(random io.Reader, name string, w Validity) (*MemberKeys, error) {
+	return newMember(random, name, w,
+		func() (*EncryptionKey, error) { return GenerateEncryptionKey(random) })
+}
+
+// NewHybridMember is NewMember with a hybrid pair.
+func NewHybridMember(random io.Reader, name string, w Validity) (*MemberKeys, error) {
+	return newMember(random, name, w, GenerateHybridKey)
+}
+
+func newMember(random io.Reader, name string, w Validity,
+	generateEncryptionKey func() (*EncryptionKey, error)) (*MemberKeys, error) {
 	key, cert, err := NewIdentity(random, elliptic.P384(), name, w)
 	if err != nil {
 		return nil, err
@@ -57,7 +68,7 @@ func NewMember(random io.Reader, name string, w Validity) (*MemberKeys, error) {
 	if err != nil {
 		return nil, err
 	}
-	encryption, err := GenerateEncryptionKey(random)
+	encryption, err := generateEncryptionKey()
 	if err != nil {
 		return nil, err
 	}

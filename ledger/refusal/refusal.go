@@ -42,4 +42,4 @@ var ErrTooLargeToForward = errors.New("the request is too large to be forwarded"
 const CodeServiceClosed = "ServiceClosed"
 
 // ServiceClosedMessage is known to clients too, since the response to HEAD has no body.
-const ServiceClosedMessage = "Members have closed this service to strangers: present the key of a member, follower, operator or voted reader. Commands take its file from CONCORDAT_READER_KEY."
+const ServiceClosedMessage = "This service is closed to strangers: present the key of a member, follower or operator, or one that members have admitted with set_reader. Commands take its file from --reader-key or CONCORDAT_READER_KEY."

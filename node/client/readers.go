@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"iter"
 	"net/http"
 	"strings"
@@ -32,15 +33,24 @@ type readerTransport struct {
 	admitted http.RoundTripper // the last that was; nil if none was needed
 }
 
+// IsRefusedAsStranger reports whether a closed service has accepted none of the client's keys.
+func IsRefusedAsStranger(err error) bool {
+	e, ok := errors.AsType[*ServiceError](err)
+	return ok && e.Code == refusal.CodeServiceClosed
+}
+
 func isRefusedAsStranger(r *http.Response, err error) bool {
 	return err == nil && r.StatusCode == http.StatusUnauthorized &&
 		r.Header.Get("www-authenticate") == refusal.CodeServiceClosed
 }
 
-// RoundTrip presents no key outside /node, so an application cannot ask for a member's.
+// RoundTrip presents a key only at the node's own routes, so an application cannot ask for a
+// member's.
 func (t *readerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	identities, _ := r.Context().Value(readersKey{}).(iter.Seq[*tls.Certificate])
-	if identities == nil || !strings.HasPrefix(r.URL.Path, "/node/") {
+	isOwn := strings.HasPrefix(r.URL.Path, "/node/") || strings.HasPrefix(r.URL.Path, "/gov/") ||
+		r.Method == http.MethodGet && r.URL.Path == "/app/api"
+	if identities == nil || !isOwn {
 		return t.base.RoundTrip(r)
 	}
 	response, err := t.current().RoundTrip(r)

@@ -15,15 +15,25 @@ const (
 	unverifiedTimeout  = 30 * time.Second
 )
 
-// GetUnverifiedJSON reads a resource from whatever answers at an address, and shows it no
-// credentials. The result is fit only to tell people, marked as unverified, what a node says that
-// has no trusted certificate yet, or none at all: the address may begin with http://.
+// GetUnverifiedJSON reads a resource from whatever answers at an address. The result is fit only to
+// tell people, marked as unverified, what a node says that has no trusted certificate yet, or none
+// at all: the address may begin with http://. A closed service is shown the keys of WithReaders,
+// whose handshake is of no use on another connection.
 func GetUnverifiedJSON(ctx context.Context, url, path string, v any) error {
-	unverified := &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}
+	connect := func(identities ...tls.Certificate) *http.Transport {
+		return newTransport(&tls.Config{
+			InsecureSkipVerify: true, MinVersion: tls.VersionTLS12, Certificates: identities,
+		})
+	}
 	c := &Client{maxBodyBytes: maxUnverifiedBytes}
-	c.useTransport(newTransport(unverified), unverifiedTimeout)
+	c.useTransport(connect(), unverifiedTimeout)
+	readers := &readerTransport{
+		base: c.http.Transport, byCert: map[string]http.RoundTripper{},
+		connect: func(id *tls.Certificate) (http.RoundTripper, error) { return connect(*id), nil },
+	}
 	defer c.transport.CloseIdleConnections()
-	c.http.Transport = noRedirects{c.http.Transport}
+	defer readers.CloseIdleConnections()
+	c.http.Transport = noRedirects{readers}
 	c.addURL(strings.TrimRight(url, "/"))
 	return c.GetJSON(ctx, path, v)
 }

@@ -225,6 +225,13 @@ var derFormats = []struct {
 	{labelPublicKey, parsesWith(x509.ParsePKIXPublicKey)},
 	{labelCertRequest, parsesWith(x509.ParseCertificateRequest)},
 	{labelEncryptedKey, isEncryptedPKCS8},
+	{labelPrivateKey, isHybridPrivate},
+	{labelPublicKey, keys.NamesHybridKey},
+}
+
+// isHybridPrivate tells a private key from a public one by its version.
+func isHybridPrivate(der []byte) bool {
+	return keys.NamesHybridKey(der) && bytes.HasPrefix(asn1Content(der), []byte{tagInteger})
 }
 
 // isEncryptedPKCS8 reports whether DER is an encrypted PKCS#8 key: an algorithm, and then the

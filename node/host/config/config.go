@@ -146,6 +146,8 @@ type Start struct {
 	COSE           *COSE         `key:"cose_signatures"`
 	// Concordat's own: each of these operators gets one seat in the new service.
 	Operators []string `key:"operator_certificate_files,path"`
+	// Concordat's own: the service is closed to strangers from its first entry on.
+	Closed bool `key:"closed"`
 }
 
 // Member is one of the first members of the consortium.

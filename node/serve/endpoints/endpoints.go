@@ -323,12 +323,13 @@ func (s *Set) buildActors(c *Config, application frontend.Actor) []frontend.Acto
 		}).ServeMetrics,
 		History: s.recorder.ServeHistory, Time: s.Scheduler.ServeReport,
 	}
-	common := append(operator.CommonEndpoints(cfg), operator.OpenAPIEndpoint())
-	with := func(own []frontend.Endpoint) []frontend.Endpoint { return append(own, common...) }
-	document := operator.OpenAPIEndpoint()
+	guard := strangerGuard{
+		c.Frontend.IsFullyClosed, []frontend.Policy{policies.UserCert(), policies.OrgCert()},
+	}
+	common, document := operator.CommonEndpoints(cfg), operator.OpenAPIEndpoint()
 	document.Handler = s.builtin.serveOpenAPI
-	application.Endpoints = append(
-		slices.Concat(application.Endpoints, operator.CommonEndpoints(cfg)), document)
+	application.Endpoints = slices.Concat(application.Endpoints, common,
+		guard.protect("app", document))
 	members := gov.New(s.newGovernanceEngine(c), c.Unsealing)
 	members.SetNodeObserver(func() preview.Nodes {
 		seen := c.Cluster.Seen()
@@ -341,16 +342,17 @@ func (s *Set) buildActors(c *Config, application frontend.Actor) []frontend.Acto
 	members.SetReadiness(c.Readiness)
 	members.SetStoredLedger(cfg.Historical)
 	members.SetRefreshStatus(s.TokenKeys.Status)
-	ofNode := append(operator.Endpoints(cfg), s.app.DigestEndpoint())
+	ofNode := slices.Concat(operator.Endpoints(cfg), c.Boot,
+		[]frontend.Endpoint{s.app.DigestEndpoint(), operator.OpenAPIEndpoint()})
+	ofMembers := slices.Concat(members.Endpoints(), gov.LegacyEndpoints(),
+		s.models.ManagementEndpoints(policies.MemberCert(), policies.UserCert()),
+		disclosureEndpoints(c, policies.AnyCert()), []frontend.Endpoint{govDocumentEndpoint()})
 	return []frontend.Actor{
-		{Name: "node", Exempt: true, Endpoints: with(append(ofNode, c.Boot...)), Info: frontend.Info{
+		{Name: "node", Exempt: true, Endpoints: append(guard.protect("node", ofNode...), common...), Info: frontend.Info{
 			Title:       "CCF Public Node API",
 			Description: "This API provides public, uncredentialed access to service and node state.", Version: "4.14.0",
 		}},
-		{Name: "gov", Open: c.GovernanceOpen, Endpoints: slices.Concat(members.Endpoints(), gov.LegacyEndpoints(),
-			s.models.ManagementEndpoints(policies.MemberCert(), policies.UserCert()),
-			disclosureEndpoints(c, policies.AnyCert()),
-			govCommonEndpoints(cfg)), Info: frontend.Info{
+		{Name: "gov", Open: c.GovernanceOpen, Endpoints: append(guard.protect("gov", ofMembers...), common...), Info: frontend.Info{
 			Title:       "CCF Governance API",
 			Description: "This API is used to submit and query proposals which affect CCF's public governance tables.", Version: "4.5.0",
 		}},
@@ -358,12 +360,11 @@ func (s *Set) buildActors(c *Config, application frontend.Actor) []frontend.Acto
 	}
 }
 
-// govCommonEndpoints returns the common endpoints, with the API documents of each version of
-// governance.
-func govCommonEndpoints(cfg operator.Config) []frontend.Endpoint {
+// govDocumentEndpoint serves the API documents of each version of governance.
+func govDocumentEndpoint() frontend.Endpoint {
 	api := operator.OpenAPIEndpoint()
 	api.Handler = gov.DocumentHandler(api.Handler)
-	return append(operator.CommonEndpoints(cfg), api)
+	return api
 }
 
 // newGovernanceEngine makes the governance engine with this node's keys.

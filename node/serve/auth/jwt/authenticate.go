@@ -7,12 +7,14 @@ import (
 	"crypto/rsa"
 	"errors"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
 
 	"concordat/governance/jwtkeys"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 )
 
@@ -24,6 +26,16 @@ type Identity struct {
 	Account   string // see Account
 	Header    []byte
 	Payload   []byte
+}
+
+// IsFor reports whether the claim aud, a text or a list, has one of some audiences.
+func (id *Identity) IsFor(audiences []string) bool {
+	payload, _ := jsondoc.Parse(id.Payload) // it was written as JSON
+	aud := payload.Get("aud")
+	return slices.ContainsFunc(append(aud.Items(), aud), func(v jsondoc.Value) bool {
+		name, isText := v.Str()
+		return isText && slices.Contains(audiences, name)
+	})
 }
 
 // UnknownKeyPrefix begins the message about a token under a key that the service does not have.

@@ -32,6 +32,8 @@ func (p bearerPolicy) Authenticate(c *frontend.Context) (*frontend.Identity, err
 	}
 	id, failure := jwt.Authenticate(text, present, jwtTables{c.Tx()}, now, p.cache)
 	switch {
+	case failure == nil && c.Endpoint.Audience != nil && !id.IsFor(c.Endpoint.Audience):
+		return nil, frontend.Deny("JWT is for no audience that this endpoint names")
 	case failure == nil:
 		return &frontend.Identity{
 			Policy: nameJWT, Account: id.Account, JWT: &frontend.JWT{

@@ -39,11 +39,12 @@ type endpointMetadata struct {
 	// DecodeQuery is Concordat's own too. It overrides the default of the deployment.
 	DecodeQuery  json.RawMessage `json:"decode_query"`
 	decodesQuery bool            // the choice in force
-	// IdempotencyKey, Provable and SignedTarget are Concordat's own too.
+	// The following are Concordat's own too.
 	IdempotencyKey json.RawMessage `json:"idempotency_key"`
 	Provable       json.RawMessage `json:"provable"`
 	Events         json.RawMessage `json:"serve_events"`
 	SignedTarget   json.RawMessage `json:"signed_target"`
+	Audience       json.RawMessage `json:"audience"`
 }
 
 // parseMetadata reads a row. The constitution validates rows, but a custom one may have let
@@ -173,6 +174,9 @@ func (a *App) parseEndpoint(key string, row []byte) (frontend.Endpoint, bool) {
 	}
 	if e.Broken == nil {
 		e.Idempotency, e.Broken = m.parseIdempotency()
+	}
+	if e.Broken == nil {
+		e.Audience, e.Broken = bundle.ParseAudience(m.Audience)
 	}
 	if e.Broken == nil {
 		e.Recurs, e.Broken = a.parseRecurring(verb, path, row)

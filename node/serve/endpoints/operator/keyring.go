@@ -100,7 +100,7 @@ func (h *handlers) reportKeyringFiles(c *frontend.Context) error {
 	meant, _ := c.Query.Lookup("member")
 	member := readers.MemberOf(c.Tx(), c.PeerCertificate())
 	if member == "" || member != cmp.Or(meant, member) {
-		return askForKey("Only the key of a member or of its follower can report a backup.")
+		return AskForKey("Only the key of a member or of its follower can report a backup.")
 	}
 	wasKnown, err := keyrings.RecordBackup(c.Tx(), member, cmp.Or(label, id), c.Req.Body)
 	switch {

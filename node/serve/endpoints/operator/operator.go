@@ -164,9 +164,6 @@ func Endpoints(cfg Config) []frontend.Endpoint {
 	list = append(list, h.fileEndpoints()...)
 	list = append(list, readersEndpoint())
 	for i := range list {
-		if isForReaders(&list[i]) {
-			list[i].Authorize = admitReader
-		}
 		if slices.Contains(decisionPaths, list[i].Path) {
 			list[i].Authorize = (*frontend.Context).RefuseIfRetired
 		}

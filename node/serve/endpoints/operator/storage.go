@@ -64,7 +64,7 @@ func (h *handlers) reportBackupJob(c *frontend.Context, label string) error {
 	// Any member can name a key for its follower, also one that another organisation holds.
 	meant, _ := c.Query.Lookup("member")
 	if job.MemberID == "" || job.MemberID != cmp.Or(meant, job.MemberID) {
-		return askForKey("Only the key of a member, its follower or its operator can report a backup.")
+		return AskForKey("Only the key of a member, its follower or its operator can report a backup.")
 	}
 	isSet := func(name string) bool {
 		value, _ := c.Query.Lookup(name)

@@ -76,6 +76,8 @@ type Endpoint struct {
 	Auth []Policy
 	// SignedTarget makes user_cose_sign1 refuse a message that leaves method or target unsigned.
 	SignedTarget bool
+	// Audience makes jwt refuse a token that is for none of these. Nil admits every audience.
+	Audience []string
 
 	Mode       Mode
 	Forwarding Forwarding

@@ -81,6 +81,9 @@ type Config struct {
 	Erasure erasure.Node
 	// CompactResponses reports whether all nodes can read compact stored responses; nil for never.
 	CompactResponses func() bool
+	// IsFullyClosed reports whether the application's responses wait for the commit by default; nil
+	// for never. It is asked only once there is a ledger.
+	IsFullyClosed func() bool
 	// Budget bounds the memory of requests; nil for no bound.
 	Budget *budget.Budget
 	// Writes admits writes by the time that their commit will take; nil admits all. Its owner

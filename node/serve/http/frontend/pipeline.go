@@ -97,6 +97,7 @@ func (c *Context) runPipeline(a *compiledActor) error {
 		return err
 	}
 	c.padding = c.padding.Max(c.Endpoint.Padding)
+	c.chooseDefaultWait()
 	if c.polls && !c.Endpoint.servesEvents {
 		return Errorf(http.StatusNotFound, CodeResourceNotFound, "This path has no events now.")
 	}

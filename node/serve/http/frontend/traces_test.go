@@ -177,6 +177,7 @@ func TestAKeyFromTheFutureNeverWritesTwice(t *testing.T) {
 			}
 			fixture.Equal(t, w.runs, runs)
 		}
+		time.Sleep(time.Second) // some of the keys that were forgotten are dated now
 		w.expectRun("", keyAt(0))
 	})
 }

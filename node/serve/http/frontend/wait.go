@@ -22,8 +22,9 @@ import (
 // the receipt in the response header x-concordat-receipt, as base64url without padding.
 // ";timeout=5s" bounds the wait and ";format=cose" chooses the kind of receipt. When the time is
 // over, the response is a 504 that names the transaction in header and body: it may still commit.
-// Without the header, endpoints that declare nothing behave as in CCF. A response that wrote
-// nothing waits for what it read (confirm.go).
+// Without the header, endpoints that declare nothing behave as in CCF, unless the service is
+// closed: then their responses wait too, except with "x-concordat-wait: none". A response that
+// wrote nothing waits for what it read (confirm.go).
 const (
 	headerWait    = "x-concordat-wait"
 	headerReceipt = "x-concordat-receipt"
@@ -75,6 +76,8 @@ type ReceiptEncoder func(ReceiptFormat) ([]byte, error)
 // waitOptions is the client's request to wait.
 type waitOptions struct {
 	requested, receipt bool
+	declined           bool // the client wants no wait that the endpoint does not demand
+	byDefault          bool // the service makes the response wait
 	proof              bool // implies receipt; see proof.go
 	idempotent         bool // the request may run only if a repeat is safe
 	format             ReceiptFormat
@@ -91,6 +94,8 @@ func parseWaitHeader(req *server.Request) (waitOptions, error) {
 	}
 	parts := strings.Split(text, ";")
 	switch strings.TrimSpace(parts[0]) {
+	case "none":
+		w.requested, w.declined = false, true
 	case "committed":
 	case waitForReceipt:
 		w.receipt = true
@@ -140,8 +145,16 @@ func cutTimeout(text string, fallback time.Duration) (mode string,
 
 func invalidWaitHeader(text string) error {
 	return Errorf(http.StatusBadRequest, CodeInvalidHeaderValue,
-		"Invalid value for %s: %q, expected committed, committed+receipt or committed+proof, optionally followed by ;timeout=<duration up to %s>, by ;idempotent, "+
+		"Invalid value for %s: %q, expected none, committed, committed+receipt or committed+proof, optionally followed by ;timeout=<duration up to %s>, by ;idempotent, "+
 			"and for a receipt by ;format=json or ;format=cose", headerWait, text, maxWaitTimeout)
+}
+
+// chooseDefaultWait makes the application of a closed service wait for a caller who has not said
+// what it wants. One who names its attempt is a library, which sends each demand that it has.
+func (c *Context) chooseDefaultWait() {
+	isClosed := c.Frontend.cfg.IsFullyClosed
+	c.wait.byDefault = c.Endpoint.App != nil && !c.wait.declined && !c.IsConfidential() &&
+		c.Req.Attempt() == "" && isClosed != nil && isClosed()
 }
 
 // deferUntilCommit holds the response until the transaction is committed, when the endpoint or the
@@ -192,7 +205,8 @@ func (c *Context) effectiveAfter() After {
 		return AfterRun
 	}
 	// The page of a waiting reader has only committed events, and a job has no caller.
-	if c.IsConfidential() && !c.IsJob() && !(c.polls && c.Resp.Status == http.StatusOK) {
+	if (c.IsConfidential() || c.wait.byDefault) && !c.IsJob() &&
+		!(c.polls && c.Resp.Status == http.StatusOK) {
 		return max(c.Endpoint.After, AfterCommit)
 	}
 	return c.Endpoint.After

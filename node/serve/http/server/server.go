@@ -25,6 +25,9 @@ type Config struct {
 	// ForcesHybrid, when set, is asked at each handshake of an interface without Hybrid. If it
 	// reports true, the interface acts as one with it.
 	ForcesHybrid func() bool
+	// DemandsTLS13, when set, is asked at each handshake. If it reports true, TLS 1.2 is refused:
+	// that sends the client's certificate in the clear, and has no hybrid key exchange.
+	DemandsTLS13 func() bool
 	Log          *slog.Logger
 }
 

@@ -104,11 +104,16 @@ func (s *Server) tlsConfig(iface *Interface) *tls.Config {
 		MinVersion: tls.VersionTLS12,
 		ClientAuth: tls.RequestClientCert,
 		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-			cert := s.certs.forAuthority(iface.Authority)
-			if iface.Hybrid || s.cfg.ForcesHybrid != nil && s.cfg.ForcesHybrid() {
-				return hybrid.configForHello(cert, hello), nil
+			key := tlsConfigKey{
+				cert: s.certs.forAuthority(iface.Authority), least: tls.VersionTLS12,
 			}
-			return v.configForHello(cert, hello), nil
+			if s.cfg.DemandsTLS13 != nil && s.cfg.DemandsTLS13() {
+				key.least = tls.VersionTLS13
+			}
+			if iface.Hybrid || s.cfg.ForcesHybrid != nil && s.cfg.ForcesHybrid() {
+				return hybrid.configForHello(key, hello), nil
+			}
+			return v.configForHello(key, hello), nil
 		},
 	}
 }
@@ -123,29 +128,27 @@ type tlsConfigCache struct {
 
 type tlsConfigKey struct {
 	cert  *tls.Certificate
+	least uint16 // version
 	group tls.CurveID
 	suite uint16
 	alpn  bool
 }
 
-func (v *tlsConfigCache) configForHello(cert *tls.Certificate,
-	hello *tls.ClientHelloInfo) *tls.Config {
+// configForHello completes a key that has the server's part.
+func (v *tlsConfigCache) configForHello(key tlsConfigKey, hello *tls.ClientHelloInfo) *tls.Config {
 	var shares []tls.CurveID
 	if hc, ok := hello.Conn.(*helloConn); ok {
 		shares = parseKeyShares(hc.recorded)
 	}
-	key := tlsConfigKey{
-		cert:  cert,
-		group: chooseGroup(v.groups, hello.SupportedCurves, shares),
-		suite: firstCommon(suitesTLS12, hello.CipherSuites),
-		// without a common protocol the handshake goes on with none
-		alpn: slices.Contains(hello.SupportedProtos, v.proto),
-	}
+	key.group = chooseGroup(v.groups, hello.SupportedCurves, shares)
+	key.suite = firstCommon(suitesTLS12, hello.CipherSuites)
+	// without a common protocol the handshake goes on with none
+	key.alpn = slices.Contains(hello.SupportedProtos, v.proto)
 	if c, ok := v.cache.Load(key); ok {
 		return c.(*tls.Config)
 	}
 	c := v.buildConfig(key)
-	if v.hasOtherCert(cert) {
+	if v.hasOtherCert(key.cert) {
 		v.cache.Clear()
 	}
 	v.cache.Store(key, c)
@@ -164,7 +167,7 @@ func (v *tlsConfigCache) hasOtherCert(cert *tls.Certificate) (found bool) {
 
 func (v *tlsConfigCache) buildConfig(key tlsConfigKey) *tls.Config {
 	c := &tls.Config{
-		MinVersion:                  tls.VersionTLS12,
+		MinVersion:                  key.least,
 		ClientAuth:                  tls.RequestClientCert,
 		CurvePreferences:            []tls.CurveID{key.group},
 		CipherSuites:                suitesTLS12,
