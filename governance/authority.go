@@ -2,6 +2,7 @@
 //
 //	accepted proposal      writes the request: a new key and certificates; removes it: no authority
 //	... with a deadline    the authority before stays in the row, and certifies too until then
+//	... without a member   marks the row, and RenewSecret makes them once the leaver is locked out
 //	opening proposal       the first service's key is certified
 //	AwaitEndorsedRecovery  members or their followers open a recovered service
 //	CertifyRecovered       in the entry that ends that recovery, its key is certified
@@ -18,6 +19,7 @@ import (
 	"time"
 
 	"concordat/governance/certs"
+	"concordat/governance/features"
 	"concordat/governance/tables"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
@@ -94,6 +96,10 @@ func checkAuthorityOverlap(tx *kv.Tx, now time.Time) error {
 // actions, so their order does not matter.
 func (n *Node) updateAuthority(tx *kv.Tx) error {
 	switch requested, removed := authorityChange(tx); {
+	case requested && DefersAuthority(tx):
+		row, _, _ := tables.Authority.Get(tx) // DefersAuthority has read it
+		row.IsSuccessorDue = true
+		return tables.Authority.Put(tx, row)
 	case requested:
 		if err := n.makeAuthority(tx); err != nil {
 			return err
@@ -103,6 +109,40 @@ func (n *Node) updateAuthority(tx *kv.Tx) error {
 		tx.Map(tables.AuthorityKeyTable).Delete(tables.Z8)
 		dropFormerKey(tx)
 	}
+	return n.certifyOpenService(tx)
+}
+
+// DefersAuthority reports whether the new authority of a proposal has to wait. The proposal's own
+// entry is under the old ledger secret, which a member who leaves with it may have.
+func DefersAuthority(tx *kv.Tx) bool {
+	members, _ := tx.WriteSet().Map(tables.MembersCerts)
+	_, overlaps := requestedOverlap(tx)
+	row, _, err := tables.Authority.Get(tx)
+	return len(members.Removes) > 0 && !overlaps && err == nil && row.ServiceCert != "" &&
+		features.IsInAllSeats(tx, features.DeferredAuthority)
+}
+
+// makeDueAuthority makes the authority that has waited, unless a node that leaves still gets the
+// secrets. The caller has made sure that no new secret is due. why is "" if nothing was written.
+func (n *Node) makeDueAuthority(tx *kv.Tx) (why string, err error) {
+	row, _, err := readAuthority(tx)
+	if err != nil || !row.IsSuccessorDue {
+		return "", err
+	}
+	recipients, errRecipients := secretRecipients(tx)
+	trusted, errTrusted := TrustedNodeKeys(tx)
+	if err := errors.Join(errRecipients, errTrusted); err != nil || len(recipients) > len(trusted) {
+		return "", err
+	}
+	if err := n.makeAuthority(tx); err != nil {
+		return "", err
+	}
+	return "a member who has left may have the key of the certificate authority",
+		n.certifyOpenService(tx)
+}
+
+// certifyOpenService lets an authority that has certified nothing yet certify the service.
+func (n *Node) certifyOpenService(tx *kv.Tx) error {
 	certs, ok, err := readAuthority(tx)
 	if err != nil || !ok || certs.ServiceCert != "" {
 		return err

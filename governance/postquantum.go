@@ -100,7 +100,7 @@ func checkHybridShares(tx *kv.Tx) error {
 	}
 	for _, id := range (tables.Bytes{Name: tables.MembersEncryption}).Keys(tx) {
 		if pem, _ := tables.MemberKeys.PEM(tx, id); !keys.IsHybridPEM([]byte(pem)) {
-			return fmt.Errorf("the recovery key of member %s is not hybrid, which the rule set_post_quantum demands: `concordat gov rotate` and `concordat init member` make one with --post-quantum", id)
+			return fmt.Errorf("the recovery key of member %s is not hybrid, which the rule set_post_quantum demands: `concordat gov recovery-key` and `concordat init member` make one", id)
 		}
 	}
 	config, _, err := tables.Config.Get(tx)

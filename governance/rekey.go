@@ -165,7 +165,8 @@ func hadSecrets(tx *kv.Tx, id string, n *tables.NodeInfo, created ledger.Seqno) 
 }
 
 // RenewSecret makes a new ledger secret if somebody who has lost the right to the current one can
-// still open it. why names that person or node, and is "" if nothing was written.
+// still open it, and after that a certificate authority that has waited for this. why names that
+// person or node, and is "" if nothing was written.
 //
 // The service does this in an entry of its own, after the decision. The writes of actions stay as
 // they were, so that it works under every constitution.
@@ -177,9 +178,13 @@ func (n *Node) RenewSecret(tx *kv.Tx) (why string, err error) {
 	if why, err = findOutdatedShares(tx); why == "" && err == nil {
 		why, err = findRemovedNode(tx)
 	}
-	if why != "" && err == nil {
-		_, err = n.rotateSecret(tx)
+	switch {
+	case err != nil:
+		return why, err
+	case why == "":
+		return n.makeDueAuthority(tx)
 	}
+	_, err = n.rotateSecret(tx)
 	return why, err
 }
 

@@ -204,6 +204,10 @@ func TestWhatPassesIsAccepted(t *testing.T) {
 		if a.Name == "accept_keyring_loss" {
 			valid["keyring"] = quoted(strings.Repeat("ab", 16) + "_1")
 		}
+		if a.Name == action.HybridRecoveryKey {
+			hybrid := fixture.Must(keys.GenerateHybridKey())(t)
+			valid["encryption_pub_key"] = quoted(string(fixture.Must(hybrid.PublicPEM())(t)))
+		}
 		if a.Name == "move_node" {
 			valid["from"], valid["address"], valid["peer_address"] = `"a:1"`, `"B:1"`, `"[::1]:2"`
 		}

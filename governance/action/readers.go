@@ -8,16 +8,16 @@ import (
 
 var setClosedService = Action{
 	Name: "set_closed_service", Topic: Secrets,
-	About:         "Keep ledger files, snapshots, keyring and metrics from unauthorised clients",
+	About:         "Keep ledger, metrics, users, members, proposals and code from strangers",
 	titleTemplate: "Close the service to strangers",
-	template:      "Gives ledger files, snapshots, the keyring and metrics only to the keys of members, followers, operators and voted readers. Followers and backups before version 0.6.0 present no key, and so get nothing more.",
+	template:      "Gives the ledger, metrics, users, members, proposals and code only to the keys of members, followers, operators and voted readers. Nodes then speak only TLS 1.3, and responses of the application wait for the commit.",
 }
 
 var removeClosedService = Action{
 	Name: "remove_closed_service", Topic: Secrets,
-	About:         "Let anybody fetch ledger files, snapshots, keyring and metrics",
+	About:         "Let anybody read ledger, metrics, users, members, proposals and code",
 	titleTemplate: "Let strangers fetch the ledger",
-	template:      "Gives ledger files, snapshots, the keyring and metrics to anybody who reaches an interface that serves them.",
+	template:      "Gives the ledger, metrics, users, members, proposals and code to anybody who reaches a node. Nodes then also speak TLS 1.2, and responses wait for the commit only where that is asked for.",
 }
 
 var readerName = Field{
@@ -26,9 +26,9 @@ var readerName = Field{
 
 var setReader = Action{
 	Name: "set_reader", Topic: Secrets,
-	About:         "Let one more key fetch the files and metrics of a closed service",
+	About:         "Let one more key read a closed service",
 	titleTemplate: "Add the reader {name}",
-	template:      "Lets the holder of {cert} fetch ledger files, snapshots, the keyring and metrics of a closed service, which opens no private table. This replaces any reader named {name}.",
+	template:      "Lets the holder of {cert} read the ledger, metrics, users, members, proposals and code of a closed service, which opens no private table. This replaces any reader named {name}.",
 	Fields: []Field{
 		readerName,
 		{Name: "cert", Kind: Certificate, Required: true, Example: "auditor_cert.pem", About: "the reader's certificate, whose dates do not count"},

@@ -403,6 +403,7 @@ var actionTable = []Action{
 		template:      "Lets the members' followers open no more recovered services.",
 	},
 	setDisclosure, removeDisclosure, setErasure, acceptKeyringLoss, setPostQuantum,
+	setHybridRecoveryKey,
 	setClosedService, removeClosedService, setReader, removeReader,
 	{
 		Name: "set_follower_keys", Topic: Secrets,

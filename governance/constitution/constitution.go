@@ -63,6 +63,8 @@ var (
 	readers string
 	//go:embed js/postquantum.js
 	postQuantum string
+	//go:embed js/recoverykey.js
+	recoveryKey string
 	//go:embed js/roles.js
 	roles string
 )
@@ -87,6 +89,7 @@ func Files() []File {
 		{"erasure.js", erasure},
 		{"postquantum.js", postQuantum},
 		{"readers.js", readers},
+		{"recoverykey.js", recoveryKey},
 	}
 }
 

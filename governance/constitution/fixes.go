@@ -14,6 +14,7 @@ type Fix struct {
 var fixes = []Fix{
 	{"resolve.js", "ballots of removed members do not count", []string{"active.has(member_id)"}},
 	{"resolve.js", "all founders count until the service opens", []string{"isFounder(id)"}},
+	{"resolve.js", "a member makes its own recovery key hybrid without a vote", []string{"isOwnKey"}},
 	{"apply.js", "large integers in data stay exact", []string{"JSON.parse(proposal, exact)"}},
 	{"actions.js", "ids and dates are read in their usual forms", []string{"formed(args)"}},
 	{"actions.js", "certificates are stored without the text around them", []string{"tidy(cert)"}},

@@ -78,7 +78,7 @@ func TestAnEditedFileStaysAndItsFixesAreListed(t *testing.T) {
 	}
 	fixture.Equal(t, Name(next), "not this program's default")
 	missing := MissingFixes(next)
-	fixture.Equal(t, len(missing), 1)
+	fixture.Equal(t, len(missing), 2)
 	fixture.Contains(t, missing[0].Text, "all founders count")
 	fixture.Equal(t, len(MissingFixes(Default())), 0)
 	fixture.Equal(t, len(MissingFixes(Join(filesAt(t, releases[0].Commit, Files()...)))),

@@ -14,7 +14,8 @@ import (
 )
 
 // The certificate authority comes and goes only by a vote. It certifies the service's key in that
-// entry, or in the one that opens the service. For a recovered service, a vote or approvals must
+// entry, or in the one that opens the service. A vote that also removes a member may only mark the
+// authority, which a later entry then replaces. For a recovered service, a vote or approvals must
 // have begun the opening.
 
 // checkCertAuthority checks the rows that only the service writes of its authority.
@@ -75,10 +76,16 @@ func (x *entryCheck) certAuthorityViolation(r *rowChange) string {
 		authority.CheckSignatureFrom(authority) != nil {
 		return "its certificate is not that of an authority"
 	}
-	why := ""
-	if requested && x.accepted {
+	before, _, _ := tables.Authority.Get(x.tx) // reported when it was written
+	isVoted, why := requested && x.accepted, ""
+	switch {
+	case isVoted && now.IsSuccessorDue && now.Cert == before.Cert:
+		why = ifElse(keepsOverlap(before.Former, now.Former), "", "members did not vote for this overlap")
+	case now.IsSuccessorDue && !before.IsSuccessorDue:
+		why = "no proposal asks for a successor"
+	case isVoted || before.IsSuccessorDue && !now.IsSuccessorDue && now.Cert != before.Cert:
 		why = cmp.Or(x.newAuthorityViolation(authority), x.overlapViolation(now.Former, authority))
-	} else {
+	default:
 		why = x.certificationViolation(&now)
 	}
 	if why == "" && now.Former != nil {
@@ -118,7 +125,8 @@ func keepsOverlap(before, now *tables.FormerAuthority) bool {
 // newAuthorityViolation compares a new authority with the one that the proposal asks for.
 func (x *entryCheck) newAuthorityViolation(authority *x509.Certificate) string {
 	var request tables.AuthorityRequest
-	x.decodeWrittenCell(tables.AuthorityRequestTable, &request)
+	row, _ := x.rowAfter(tables.AuthorityRequestTable, ledger.SingleKey)
+	x.decodeRow(tables.AuthorityRequestTable, ledger.SingleKey, row, &request)
 	before, _, _ := tables.Authority.Get(x.tx) // reported when it was written
 	switch want := keys.ValidForDays(authority.NotBefore, int(request.ValidityDays)); {
 	case !want.NotAfter.Equal(authority.NotAfter):
@@ -197,7 +205,9 @@ func (x *entryCheck) describeCertAuthority(r *rowChange) {
 			x.addEffect("the certificate authority before lasts until %s", now.Former.Until)
 		}
 	}
-	if now.ServiceCert != "" {
+	if now.IsSuccessorDue && !before.IsSuccessorDue {
+		x.addEffect("the certificate authority is to be replaced once the leaver is locked out")
+	} else if now.ServiceCert != "" {
 		x.addEffect("the certificate authority certifies service %s",
 			shortID(certKeyID(now.ServiceCert)))
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"concordat/governance"
+	"concordat/governance/features"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
@@ -114,4 +115,44 @@ func TestForgedCertAuthority(t *testing.T) {
 			saysOf(t, w, len(w.entries), want)
 		})
 	}
+}
+
+// A leaver may have the secret of the entry that removes it, so the key comes in a later one.
+func TestAnAuthorityWaitsUntilTheLeaverIsLockedOut(t *testing.T) {
+	read := func(w *world) tables.AuthorityCerts {
+		tx := w.store.Begin()
+		defer tx.Release()
+		row, _, err := tables.Authority.Get(tx)
+		fixture.Check(t, err)
+		return row
+	}
+	renew := func(w *world) {
+		w.commit(func(tx *kv.Tx) error {
+			_, err := w.engine.Node.RenewSecret(tx)
+			return err
+		})
+	}
+	start := func() (*world, tables.AuthorityCerts) {
+		w := newWorld(t)
+		w.request = features.Own("0.8.0").Declare([]byte("\n"))
+		w.open()
+		voteOnAuthority(w, "set_certificate_authority", nil)
+		return w, read(w)
+	}
+
+	w, old := start()
+	w.decide(`{"actions":[{"name":"remove_member","args":{"member_id":"` + w.people["carol"].id +
+		`"}},{"name":"set_certificate_authority","args":{}},{"name":"trigger_recovery_shares_refresh"}]}`)
+	fixture.Equal(t, read(w).Cert, old.Cert)
+	renew(w) // the ledger secret
+	fixture.Equal(t, read(w).Cert, old.Cert)
+	renew(w)
+	fixture.Equal(t, read(w).Cert != old.Cert && !read(w).IsSuccessorDue, true)
+	w.checkNoDiscrepancies()
+
+	w, old = start()
+	old.IsSuccessorDue = true
+	marked := fixture.Must(jsondoc.Marshal(old))(t)
+	w.append(set(nil, tables.AuthorityTable, ledger.SingleKey, marked))
+	saysOf(t, w, len(w.entries), "no proposal asks for")
 }

@@ -53,7 +53,9 @@ type world struct {
 	clock   uint64
 	// previous is the certificate of the service before a recovery.
 	previous string
-	secret   *secret.Secret
+	// request is the first node's request for a certificate, which may declare its features.
+	request string
+	secret  *secret.Secret
 	// tamper changes the next transaction that is written.
 	tamper func(ws ledger.WriteSet) ledger.WriteSet
 }
@@ -120,6 +122,8 @@ func (w *world) genesis() {
 			EncryptionPubKey: string(fixture.Must(box.PublicPEM())(w.t)),
 			Status:           tables.NodeTrusted,
 			QuoteInfo:        tables.QuoteInfo{Format: tables.QuoteVirtual},
+
+			CertificateSigningRequest: w.request,
 		},
 	}
 	for i, name := range []string{"alice", "bob", "carol"} {

@@ -3,6 +3,7 @@ package preview
 import (
 	"slices"
 
+	"concordat/governance"
 	"concordat/governance/tables"
 	"concordat/ledger"
 )
@@ -19,7 +20,7 @@ func (r *dryRun) checkAuthority(after *stateSummary) {
 		r.addEffect(name, "The service would make a certificate authority. Clients that trust it need no new certificate after a recovery.")
 	case requested:
 		r.warnOfNewAuthority()
-		if r.removesShareHolder(after) {
+		if r.removesShareHolder(after) && !governance.DefersAuthority(r.Tx) {
 			r.warn(AuthorityExposed, "The key of the new certificate authority would be written under the old ledger secret, which removed members can open with enough old shares. Vote for set_certificate_authority afterwards instead.")
 		}
 	case !existed:

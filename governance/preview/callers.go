@@ -125,12 +125,24 @@ func (c *stateComparison) checkEndpoints() {
 			formatList(opened))
 	}
 	if len(added) > 0 {
-		c.warn(EndpointOpened, "Anybody could call, without authentication: %s.", formatList(added))
+		code := EndpointOpened
+		if !c.hadApp() {
+			code = EndpointPublic
+		}
+		c.warn(code, "Anybody could call, without authentication: %s.", formatList(added))
 	}
 	if len(widened) > 0 {
 		c.warn(EndpointWidened, "More kinds of callers than today could call: %s.",
 			formatList(widened))
 	}
+}
+
+// hadApp reports whether members have deployed an application before, whose tables a new one could
+// read. A deployment leaves a row in tables.InterpreterFlush for good.
+func (c *stateComparison) hadApp() bool {
+	_, hadScripts := c.rowBefore(tables.InterpreterFlush, singleKey)
+	_, hadBuiltin := c.rowBefore(tables.BuiltinAppTable, singleKey)
+	return hadScripts || hadBuiltin
 }
 
 // checkModels warns if anybody could call a model, or somebody new could read its calls.

@@ -53,6 +53,6 @@ func losesCompactRoom(old, now padding.Sizes) bool {
 func (c *stateComparison) checkClosed() {
 	_, stays := c.rowAfter(tables.ClosedServiceTable, singleKey)
 	if c.isChanged(tables.ClosedServiceTable, singleKey) && !stays {
-		c.warn(StrangersRead, "Anybody who reaches a node could fetch the whole ledger, snapshots, the encrypted keyring and metrics.")
+		c.warn(StrangersRead, "Anybody who reaches a node could fetch the whole ledger, snapshots, the encrypted keyring and metrics, and read users, members, proposals and code.")
 	}
 }

@@ -64,6 +64,7 @@ const (
 	NodesWithoutVote    = "NodesWithoutVote"
 	WeakPlatform        = "WeakPlatform"
 	EndpointOpened      = "EndpointOpened"
+	EndpointPublic      = "EndpointPublic"
 	EndpointWidened     = "EndpointWidened"
 	ModelOpened         = "ModelOpened"
 	ExceptionDetails    = "ExceptionDetails"

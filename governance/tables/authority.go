@@ -30,6 +30,9 @@ type AuthorityCerts struct {
 	// Former is the authority before, if members let it overlap. No entry marks its end: it stays
 	// here until the row is next written.
 	Former *FormerAuthority `json:"former,omitempty"`
+	// IsSuccessorDue says that members have asked for a new authority, which the service makes once
+	// those who left with that vote can no longer read its key.
+	IsSuccessorDue bool `json:"successor_due,omitempty"`
 }
 
 // FormerAuthority is an authority that lasts beside its successor.

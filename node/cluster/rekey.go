@@ -15,7 +15,7 @@ import (
 // it.
 var rekeyTriggerTables = []string{
 	tables.ServiceInfoTable, tables.NodesInfo, tables.MembersInfo, tables.MembersEncryption,
-	tables.RecoverySharesTable, tables.SecretOutdatedTable,
+	tables.RecoverySharesTable, tables.SecretOutdatedTable, tables.AuthorityTable,
 }
 
 // Sequencer is consensus as a Rekeyer needs it.

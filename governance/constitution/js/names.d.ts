@@ -36,5 +36,8 @@ interface ConstitutionHost {
   jsonCompatibleToBuf(value: unknown): ArrayBuffer;
   node: { triggerLedgerRekey(): void };
   strToBuf(text: string): ArrayBuffer;
-  crypto: { isValidX509CertBundle(pem: string): boolean };
+  crypto: {
+    isValidX509CertBundle(pem: string): boolean;
+    verifySignature(algorithm: object, key: string, signature: ArrayBuffer, data: ArrayBuffer): boolean;
+  };
 }

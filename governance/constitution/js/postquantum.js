@@ -26,7 +26,7 @@
       }
     });
     if (others.length > 0) {
-      throw new Error(`the recovery key of member ${others.sort()[0]} is not hybrid: each such member first runs \`concordat gov rotate --post-quantum\``);
+      throw new Error(`the recovery key of member ${others.sort()[0]} is not hybrid: each such member first runs \`concordat gov recovery-key\``);
     }
   };
 
