@@ -97,7 +97,10 @@ func routeOptions(method string, least role, options []app.Option) []app.Option 
 		}
 		return validateQuery(c)
 	})
-	defaults := []app.Option{app.Auth(app.UserCert, app.JWT, listedCertificate), authorize, mode}
+	defaults := []app.Option{
+		app.Auth(app.UserCert, app.JWT, listedCertificate), authorize, mode,
+		app.AnyAudience(), // authorize compares it with the settings
+	}
 	return append(defaults, options...)
 }
 

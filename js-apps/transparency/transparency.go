@@ -76,12 +76,13 @@ func build(a *app.App) error {
 		idempotent = app.Idempotent()
 	}
 	callers, allowed := app.Auth(app.UserCert, app.JWT, app.NoAuth), app.Authorize(s.checkRequest)
-	a.Handle("POST", "/entries", s.register, callers, allowed,
+	audience := app.AnyAudience() // requiredClaims has it
+	a.Handle("POST", "/entries", s.register, callers, allowed, audience,
 		idempotent, app.Finish(finishRegistration),
 		app.Summary("Register a signed statement"), app.Query("waitForCommit", false, false))
 	read := func(path, summary string, h app.Handler, more ...app.Option) {
 		a.Handle("GET", path, h,
-			append(more, callers, allowed, app.ReadOnly(), app.Summary(summary))...)
+			append(more, callers, allowed, audience, app.ReadOnly(), app.Summary(summary))...)
 	}
 	read("/entries/{id}", "The receipt of an entry", getReceipt)
 	read("/entries/{id}/statement", "The statement with its receipt", getStatement)

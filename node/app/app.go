@@ -19,6 +19,9 @@
 // again from the start. So a handler should only read and write maps. Anything that must happen
 // exactly once belongs in Ctx.OnCommit. The writes count when the answer is a 2xx. If members
 // deploy a JavaScript application as well, its endpoints win over those in Go on the same path.
+//
+// An application is confidential, its writes are safe to repeat, signed requests must name their
+// target, and tokens need an Audience. App.LikeCCF ends all of that.
 package app
 
 import (
@@ -63,6 +66,8 @@ type App struct {
 	genesisClaims func(constitution string) ledger.Digest
 	style         *frontend.Style
 	padding       padding.Sizes
+	isLikeCCF     bool
+	isBuiltin     bool // its settings say whether it is confidential
 	errs          []error
 }
 
@@ -70,6 +75,10 @@ type App struct {
 func (a *App) Info(title, description, version string) {
 	a.info = frontend.Info{Title: title, Description: description, Version: version}
 }
+
+// LikeCCF leaves out the safe defaults, for an application that was written for CCF's behaviour.
+// Confidential, Idempotent, SignedTarget and Audience then count only where they are given.
+func (a *App) LikeCCF() { a.isLikeCCF = true }
 
 // Handler answers a request: with Ctx.JSON, Ctx.Text or Ctx.Respond, or with an error. The caller
 // gets an *Error unchanged; any other error is a 500 with its text.
@@ -99,7 +108,13 @@ func (a *App) GenesisClaims(f func(constitution string) ledger.Digest) { a.genes
 func (a *App) compileEndpoints() (*native.App, error) {
 	out := &native.App{Info: a.info, Dynamic: a.dynamic, Genesis: a.genesisClaims}
 	known := map[string]bool{}
+	if !a.isLikeCCF && !a.isBuiltin && !a.padding.IsSet() {
+		a.padding = padding.Default
+	}
 	for _, e := range a.endpoints {
+		if !a.isLikeCCF {
+			e.addDefaults()
+		}
 		f, err := e.toFrontend(a.host)
 		if endpointName := e.method + " " + e.path; known[endpointName] {
 			err = errors.Join(err, errors.New("is registered twice: remove one of them"))

@@ -33,7 +33,8 @@ func TestBuildReportsAllEndpointErrors(t *testing.T) {
 		a.Handle("GET", "/h", ok, open)
 		a.Handle("GET", "/i", ok, open, ReadOnly(), AfterCommitWithReceipt(ReceiptCOSE))
 		a.Handle("GET", "/j", ok, Auth(Policy{}))
-		a.Handle("GET", "/k", ok, Auth(AllOf(JWT, JWT)))
+		a.Handle("GET", "/k", ok, Auth(AllOf(JWT, JWT)), AnyAudience())
+		a.Handle("GET", "/n", ok, Auth(JWT))
 		JSON(a, "GET", "/l", func(*Ctx, bad) (None, error) { return None{}, nil }, open)
 		a.Handle("GET", "/m", ok, open, MaxBody(-1))
 		return nil
@@ -42,6 +43,7 @@ func TestBuildReportsAllEndpointErrors(t *testing.T) {
 		t.Fatal("taken")
 	}
 	for _, want := range []string{
+		"GET /n: it would admit tokens that were made for other applications",
 		"GET /a: nothing says who may call it: add app.Auth(app.UserCert)",
 		"get /b: the method must be one of DELETE, GET", "GET c: the path must begin with a slash",
 		"GET /app/d: leave /app out", "GET /e/{x: Invalid templated path",
@@ -55,7 +57,7 @@ func TestBuildReportsAllEndpointErrors(t *testing.T) {
 			t.Errorf("nothing of %q in\n%v", want, err)
 		}
 	}
-	fixture.Equal(t, strings.Count(err.Error(), "\n")+1, 13, "mistakes in", err)
+	fixture.Equal(t, strings.Count(err.Error(), "\n")+1, 14, "mistakes in", err)
 	cause := errors.New("no such file")
 	if _, err := Build(func(*App) error {
 		return cause

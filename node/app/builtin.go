@@ -46,6 +46,7 @@ func (b Builtin) toNative() native.Builtin {
 		Name: b.Name, ParseSettings: b.ParseSettings, NamesReceipts: b.NamesReceipts,
 		LoadScripts: b.loadScripts,
 		Build: Build(func(a *App) error {
+			a.isBuiltin = true
 			err := b.Build(a)
 			if err == nil && (a.dynamic != nil || a.genesisClaims != nil) {
 				err = errors.New("a built-in application has neither custom endpoints nor GenesisClaims")

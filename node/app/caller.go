@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
+	"slices"
 
 	"concordat/ledger/base/jsondoc"
 	"concordat/node/serve/http/frontend"
@@ -14,6 +15,11 @@ type Policy struct {
 	name         string
 	all          []Policy
 	authenticate func(*Ctx) (*Caller, error)
+}
+
+func (p Policy) takesTokens() bool {
+	return p.authenticate == nil && p.name == JWT.name ||
+		slices.ContainsFunc(p.all, Policy.takesTokens)
 }
 
 // Policies of the node. Trust rests on the exact certificate, or the issuer's keys, that members

@@ -15,10 +15,10 @@ type Padding struct {
 	ResponseBytes int
 }
 
-// Confidential hides what the application's requests do from the consortium itself, as
-// "confidential" in app.json does. Entries and responses are padded, answers wait for the commit,
-// and the node logs nothing of a request. A caller who hangs up does not end the context of a
-// handler that may write.
+// Confidential chooses the sizes with which the application hides its requests from the consortium
+// itself, as "confidential" in app.json does. Without it the default sizes hold. Entries and
+// responses are padded, answers wait for the commit, and the node logs nothing of a request. A
+// caller who hangs up does not end the context of a handler that may write.
 func (a *App) Confidential(p Padding) {
 	a.padding = padding.Sizes{
 		Entry:    cmp.Or(p.EntryBytes, padding.Default.Entry),

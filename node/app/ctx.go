@@ -183,7 +183,9 @@ func (e *endpoint) serveRequest(host *native.Host, fc *frontend.Context) error {
 		c.past = &Past{t: t, c: c}
 	}
 	err := e.handler(c)
-	if e.idempotency != nil && c.onLocalCommit != nil {
+	mayRepeat := e.idempotency != nil &&
+		(!e.isIdempotentUnasked || fc.Req.Get("idempotency-key") != "")
+	if mayRepeat && c.onLocalCommit != nil {
 		fc.SetApplyWrites(false)
 		return errLocalCommitOnRepeat
 	}

@@ -28,6 +28,10 @@ type endpoint struct {
 	hidden              bool
 	provable            bool
 	signedTarget        bool
+	audience            []string // nil for any
+	needsAudience       bool     // if it admits tokens
+	namesAudience       bool
+	isIdempotentUnasked bool
 	maxBody             int
 	after               frontend.After
 	receipt             frontend.ReceiptFormat
@@ -42,6 +46,14 @@ type endpoint struct {
 // verbs are the allowed methods.
 var verbs = []string{"DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT"}
 
+// addDefaults gives the endpoint the safe options that it does not name itself.
+func (e *endpoint) addDefaults() {
+	e.signedTarget, e.needsAudience = true, true
+	if e.idempotency == nil && e.mode == frontend.ReadWrite {
+		e.idempotency, e.isIdempotentUnasked = &frontend.Idempotency{}, true
+	}
+}
+
 // toFrontend validates the endpoint and turns it into the node's form.
 func (e *endpoint) toFrontend(host native.Host) (frontend.Endpoint, error) {
 	e.host = &host
@@ -52,7 +64,8 @@ func (e *endpoint) toFrontend(host native.Host) (frontend.Endpoint, error) {
 	f := frontend.Endpoint{
 		Verb: e.method, Path: e.path, Mode: e.mode, Forwarding: e.forwarding, Redirect: e.redirect,
 		Slow:   e.extraForwardTimeout,
-		Hidden: e.hidden, Doc: &e.doc, SignedTarget: e.signedTarget, App: e.identifyProgram,
+		Hidden: e.hidden, Doc: &e.doc, SignedTarget: e.signedTarget, Audience: e.audience,
+		App:   e.identifyProgram,
 		After: e.after, Receipt: e.receipt, Idempotency: e.idempotency, Recurs: e.recurs,
 		Handler: func(c *frontend.Context) error { return e.serveRequest(e.host, c) },
 	}
@@ -95,6 +108,9 @@ func (e *endpoint) validate() (errs []error) {
 		"nothing says who may call it: add app.Auth(app.UserCert), or app.Auth(app.NoAuth) for everybody")
 	refuse(e.servesEvents && (e.mode != frontend.ReadOnly || e.after != frontend.AfterRun ||
 		e.finish != nil), "events are only read: remove the options about transactions")
+	takesTokens := slices.ContainsFunc(e.policies, Policy.takesTokens)
+	refuse(takesTokens && e.needsAudience && !e.namesAudience,
+		`it would admit tokens that were made for other applications: add app.Audience("NAME"), or app.AnyAudience() if the handler checks that`)
 	refuse(e.maxBody < 0, "app.MaxBody must not be negative")
 	refuse(e.after == frontend.AfterCommitReceipt && e.mode != frontend.ReadWrite,
 		"only transactions that write have a receipt of their own: use app.AfterCommit, or declare the endpoint app.ReadWrite()")

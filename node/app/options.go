@@ -27,8 +27,18 @@ func Auth(policies ...Policy) Option {
 }
 
 // SignedTarget makes UserCOSESign1 refuse a message whose signature does not cover method and
-// target. Without it, anybody with such a message can send it to any endpoint with that policy.
+// target. Otherwise anybody with such a message could send it to any endpoint with that policy.
+// This is the default, except after App.LikeCCF.
 func SignedTarget() Option { return func(e *endpoint) { e.signedTarget = true } }
+
+// Audience makes JWT refuse a token unless its claim aud has one of the names. An endpoint that
+// admits tokens needs this option or AnyAudience.
+func Audience(names ...string) Option {
+	return func(e *endpoint) { e.audience, e.namesAudience = append([]string{}, names...), true }
+}
+
+// AnyAudience leaves it to the handler to check for whom a token was made.
+func AnyAudience() Option { return func(e *endpoint) { e.audience, e.namesAudience = nil, true } }
 
 // Forward says what a backup does with a request on an interface that does not redirect. By default
 // it forwards requests that may write to the primary. Readers run locally, unless an earlier

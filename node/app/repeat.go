@@ -11,7 +11,8 @@ import (
 
 // Idempotent lets clients repeat a write safely. If a request with the header Idempotency-Key has
 // written, the handler does not run for its repeat: the same caller gets the first answer and its
-// transaction id. Another request with that key is a 422.
+// transaction id. Another request with that key is a 422. This is the default for endpoints that
+// write, except after App.LikeCCF.
 //
 // Without that header, the first of requestIDHeaders that a request has is its key. Another request
 // with the same id is then simply a new one. x-ms-client-request-id counts only if it is a UUID,

@@ -105,7 +105,12 @@ func newTestServer(t *testing.T, build func(*App) error) *testServer {
 		store: kv.NewMemory(), outcomes: map[ledger.Seqno]chan bool{},
 	}}
 	t.Cleanup(func() { w.ledger.store.Close() })
-	built := fixture.Must(Build(build)(newTestHost(slog.New(slog.NewTextHandler(&w.log, nil)))))(t)
+	likeCCF := func(a *App) error { // the ledger of these tests commits only when it is told to
+		a.LikeCCF()
+		return build(a)
+	}
+	host := newTestHost(slog.New(slog.NewTextHandler(&w.log, nil)))
+	built := fixture.Must(Build(likeCCF)(host))(t)
 	w.front = fixture.Must(frontend.New(frontend.Config{
 		Actors: []frontend.Actor{{Name: "app", Endpoints: built.Endpoints, Info: built.Info}},
 		Ledger: func() frontend.Ledger { return w.ledger },

@@ -23,7 +23,7 @@ func buildReminders(a *app.App) error {
 		c.SetClaims(ledger.Digest{7})
 		c.Text(200, string(c.Caller().Data))
 		return c.Schedule(now.Add(time.Hour), "/remind/"+c.Caller().Account, nil)
-	}, app.Auth(app.UserCert, app.MemberCert, app.JWT), app.Provable())
+	}, app.Auth(app.UserCert, app.MemberCert, app.JWT), app.AnyAudience(), app.Provable())
 	a.Handle("POST", "/remind/{account}", func(c *app.Ctx) error {
 		now, err := c.Now()
 		if err != nil {
@@ -61,4 +61,32 @@ func TestProofsAreValid(t *testing.T) {
 		Receipt: decode("x-concordat-receipt"),
 	}
 	fixture.Must(p.Verify(s.Certificate(), receipt.Options{}))(t)
+}
+
+func TestAnAppIsSafeUnlessItAsksForCCF(t *testing.T) {
+	for isCCF, wantRuns := range map[bool]int{false: 1, true: 2} {
+		runs := 0
+		s := apptest.New(t, func(a *app.App) error {
+			if isCCF {
+				a.LikeCCF()
+			}
+			a.Handle("POST", "/pay", func(c *app.Ctx) error {
+				runs++
+				c.Text(200, "paid")
+				return c.Emit(c.Caller().Account, runs, time.Hour)
+			}, app.Auth(app.UserCert, app.JWT), app.Audience("bank"))
+			return nil
+		})
+		pay := apptest.Request{
+			Method: "POST", Target: "/app/pay", Headers: map[string]string{"idempotency-key": "k"},
+		}
+		alice := s.User("alice", nil)
+		alice.Do(pay)
+		fixture.Equal(t, string(alice.Do(pay).Body), "paid")
+		fixture.Equal(t, runs, wantRuns, isCCF)
+		for audience, status := range map[string]int{"bank": 200, "shop": 401} {
+			token := s.Token(map[string]any{"sub": "bob", "aud": audience})
+			fixture.Equal(t, token.Call("POST", "/app/pay", "").Status, status, audience)
+		}
+	}
 }

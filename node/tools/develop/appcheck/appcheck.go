@@ -1,7 +1,6 @@
 // Package appcheck looks for mistakes in an app that a node would serve without a word: files that
-// would become public for nothing, private keys, promises that are never awaited, queries that are
-// never decoded, and tokens whose audience is never checked. It searches the text of modules, so it
-// proves nothing.
+// would become public for nothing, private keys, promises that are dropped, and queries that are
+// never decoded. It searches the text of modules, so it proves nothing.
 package appcheck
 
 import (
@@ -38,10 +37,8 @@ func ForProposal(ctx context.Context, b *bundle.Bundle) (warnings []string, err 
 
 // endpoint has the properties that matter here.
 type endpoint struct {
-	Module   string          `json:"js_module"`
-	Policies json.RawMessage `json:"authn_policies"`
-	Await    *bool           `json:"await_promise"`
-	Decode   *bool           `json:"decode_query"`
+	Module string `json:"js_module"`
+	Decode *bool  `json:"decode_query"`
 }
 
 func listWarnings(b *bundle.Bundle) (warnings []string) {
@@ -59,7 +56,6 @@ func listWarnings(b *bundle.Bundle) (warnings []string) {
 	entries := slices.Sorted(maps.Keys(byModule))
 	var undecided []string // those with an endpoint that does not say how it wants its query
 	for _, name := range entries {
-		warnings = append(warnings, checkEntry(g, name, byModule[name])...)
 		if slices.ContainsFunc(byModule[name], func(e endpoint) bool { return e.Decode == nil }) {
 			undecided = append(undecided, name)
 		}
@@ -76,26 +72,6 @@ func listWarnings(b *bundle.Bundle) (warnings []string) {
 	}
 	if len(unreached) > 0 {
 		warnings = append(warnings, fmt.Sprintf("no endpoint imports %s, but each file below src becomes public on the ledger: remove what the app does not need", listFirstFew(unreached)))
-	}
-	return warnings
-}
-
-var (
-	audienceUse = regexp.MustCompile(`\baud\b|\baudience\b\s*:`)
-	// passedAsync matches an async function that is an argument, as that of a wrapper.
-	passedAsync = regexp.MustCompile(`(?m)^(export )?(const|let|var) [\w$]+ = [\w$.]+\(.*\basync\b`)
-)
-
-// checkEntry returns the warnings about the endpoints of one module.
-func checkEntry(g *graph, name string, endpoints []endpoint) (warnings []string) {
-	takesTokens := func(e endpoint) bool { return strings.Contains(string(e.Policies), `"jwt"`) }
-	if slices.ContainsFunc(endpoints, takesTokens) && !g.mentions(name, "aud", audienceUse) {
-		warnings = append(warnings, fmt.Sprintf("%s admits tokens, and never reads their audience, so a token for any other application would do: compare caller.jwt.payload.aud with your app's name", shown(name)))
-	}
-	source := g.sources[name]
-	if !slices.ContainsFunc(endpoints, func(e endpoint) bool { return e.Await != nil }) &&
-		strings.Contains(source, "async") && passedAsync.MatchString(source) {
-		warnings = append(warnings, fmt.Sprintf(`%s wraps an async function, and no endpoint awaits a promise, so half of a handler could commit: add "await_promise": true at the top of app.json, or false if no handler returns one`, shown(name)))
 	}
 	return warnings
 }

@@ -11,7 +11,6 @@ import (
 
 func TestWarningsAndRefusals(t *testing.T) {
 	const handler = "export function f() {}\n"
-	const wrapped = "const wrap = (g) => (r) => g(r);\nexport const f = wrap(async () => ({}));"
 	const helper = "async function g() {}\nexport function f() {\n  %sg();\n}"
 	const splits = "export function f(r) { return r.query.split('&').map((p) => %s); }\n"
 	undecoded := fmt.Sprintf(splits, "p")
@@ -20,11 +19,6 @@ func TestWarningsAndRefusals(t *testing.T) {
 		{main: handler + `import "./lib/b.js"`, other: `import"../a.js"`},
 		{main: handler + "const g = () => import(`lib/b.js`)", other: ";"},
 		{main: handler, other: "TOKEN=a", want: "no endpoint imports lib/b.js"},
-		{policy: `"jwt"`, main: handler, want: "never reads their audience"},
-		{policy: `{"all_of": ["jwt", "user_cert"]}`, main: handler, want: "their audience"},
-		{policy: `"jwt"`, main: handler + `import "./lib/b.js"`, other: "const g = (p) => p.aud"},
-		{main: wrapped, want: "wraps an async function"},
-		{top: `"await_promise": true,`, main: wrapped},
 		{main: fmt.Sprintf(helper, ""), want: "nobody awaits a call of g"},
 		{main: fmt.Sprintf(helper, "void ")},
 		{main: undecoded, want: "a.js parses request.query and decodes nothing"},

@@ -52,18 +52,3 @@ func (g *graph) reach(modules ...string) map[string]bool {
 	}
 	return reached
 }
-
-// mentions reports whether a module, or one that it imports, matches a pattern that has a word.
-func (g *graph) mentions(module, word string, pattern *regexp.Regexp) bool {
-	for name := range g.reach(module) {
-		matches, known := g.matching[[2]string{word, name}]
-		if source := g.sources[name]; !known {
-			matches = strings.Contains(source, word) && pattern.MatchString(source)
-			g.matching[[2]string{word, name}] = matches
-		}
-		if matches {
-			return true
-		}
-	}
-	return false
-}

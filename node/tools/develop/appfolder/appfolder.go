@@ -5,11 +5,13 @@ package appfolder
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"os"
 
 	"concordat/js-apps/bundle"
 	"concordat/ledger/padding"
 	"concordat/node/tools/develop/appcheck"
+	"concordat/node/tools/develop/appdefaults"
 )
 
 // Reader says what a command may do in a folder. The zero value runs no script, and writes nothing.
@@ -26,6 +28,8 @@ type Reader struct {
 	// Sizes are those that tests have measured, for a generated app.json. If they are zero, the
 	// file keeps the sizes that it has.
 	Sizes padding.Sizes
+	// Form says whether the app gets the safe settings that it leaves out.
+	Form appdefaults.Form
 	// Warn may be nil.
 	Warn func(...string)
 
@@ -41,6 +45,18 @@ func (r *Reader) warn(warnings ...string) {
 
 // Read returns the app of a folder, or of a bundle.json.
 func (r *Reader) Read(ctx context.Context, path string) (*bundle.Bundle, error) {
+	b, err := r.readAsWritten(ctx, path)
+	if err != nil {
+		return nil, err
+	}
+	b, warnings, err := appdefaults.Apply(b, r.Form)
+	if r.warn(warnings...); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return b, nil
+}
+
+func (r *Reader) readAsWritten(ctx context.Context, path string) (*bundle.Bundle, error) {
 	if info, err := os.Stat(path); err != nil || !info.IsDir() {
 		return bundle.Build(path)
 	}

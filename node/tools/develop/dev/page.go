@@ -175,7 +175,8 @@ type endpointInfo struct {
 // listEndpoints lists those of the deployed application, and then those that only the node's
 // document has: every service's, and compiled-in ones.
 func (p *Page) listEndpoints(ctx context.Context, _ struct{}) ([]*endpointInfo, error) {
-	a, err := p.sendRequest(ctx, &pageRequest{Method: http.MethodGet, Path: "/app/api"})
+	a, err := p.sendRequest(ctx,
+		&pageRequest{Method: http.MethodGet, Path: "/app/api", Caller: "member0"})
 	if err != nil {
 		return nil, err
 	}

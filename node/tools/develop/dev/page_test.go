@@ -13,6 +13,7 @@ import (
 
 	"concordat/ledger/keys"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 func TestActivityFeed(t *testing.T) {
@@ -130,6 +131,9 @@ func TestEndpointsOfACompiledApp(t *testing.T) {
 	}
 	fixture.Write(t, filepath.Join(p.Credentials, serviceCertFile),
 		keys.CertPEM(service.Certificate().Raw))
+	member := pki.Authority(t, "member0")
+	fixture.Write(t, filepath.Join(p.Credentials, "member0_cert.pem"), member.PEM)
+	fixture.Write(t, filepath.Join(p.Credentials, "member0_privk.pem"), fixture.Must(member.Key.PEM())(t))
 	var own []string
 	for _, e := range fixture.Must(p.listEndpoints(t.Context(), struct{}{}))(t) {
 		if e.Own {

@@ -6,6 +6,7 @@ import (
 
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
+	"concordat/node/tools/develop/appdefaults"
 )
 
 // admitAll is the settings of a transparency service that anybody may write anything to.
@@ -15,9 +16,11 @@ const admitAll = `{"authentication": {"allowUnauthenticated": true},
 // builtinAction switches the built-in application on.
 func (s *Sandbox) builtinAction() (Action, error) {
 	settings, err := s.builtinSettings()
-	return Action{"set_builtin_app", map[string]any{
-		"name": s.opts.Builtin, "settings": json.RawMessage(settings),
-	}}, err
+	args := map[string]any{"name": s.opts.Builtin, "settings": json.RawMessage(settings)}
+	if s.opts.HasSafeDefaults {
+		appdefaults.ApplyToAction("set_builtin_app", args)
+	}
+	return Action{"set_builtin_app", args}, err
 }
 
 // builtinSettings returns those of the options, or else settings that work at once.

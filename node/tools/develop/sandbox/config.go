@@ -101,6 +101,9 @@ func (s *Sandbox) startCommand(string) (map[string]any, error) {
 		"service_configuration":                     map[string]any{"recovery_threshold": 1},
 		"initial_service_certificate_validity_days": certValidityDays,
 	}
+	if s.opts.HasSafeDefaults {
+		start["closed"] = true
+	}
 	if s.opts.Lasting || s.opts.Builtin != "" {
 		start["cose_signatures"] = s.receiptNames()
 	}

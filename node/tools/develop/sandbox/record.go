@@ -38,6 +38,8 @@ type Record struct {
 	Builtin string `json:"builtin,omitempty"`
 	// AcceptsAll: the service began with a constitution that needs no votes.
 	AcceptsAll bool `json:"accepts_all,omitempty"`
+	// HasSafeDefaults is the option with which the service began.
+	HasSafeDefaults bool `json:"safe_defaults,omitempty"`
 	// MaxBody, HTTP2 and Web are the options of the latest start. Nodes that join share them.
 	MaxBody string `json:"max_body_size,omitempty"`
 	HTTP2   bool   `json:"http2,omitempty"`

@@ -62,6 +62,9 @@ type Options struct {
 	Issuers []map[string]any
 	// Kept are names in the workspace that no sandbox made, and that stay: see EntriesWith.
 	Kept []string
+	// HasSafeDefaults makes a new service closed and post-quantum, and its built-in application
+	// confidential. Requests below /gov then need client.WithReaders in their context.
+	HasSafeDefaults bool
 	// HTTP2 makes the nodes serve that protocol.
 	HTTP2 bool
 	// Lasting makes a service that Resume can go on with. It has a certificate authority, if the
@@ -185,7 +188,7 @@ func (s *Sandbox) setUp(ctx context.Context) error {
 	}
 	s.record = &Record{
 		Members: s.opts.Members, Users: s.opts.Users, Nodes: s.opts.Nodes, Builtin: s.opts.Builtin,
-		AcceptsAll: s.opts.AcceptsAll,
+		AcceptsAll: s.opts.AcceptsAll, HasSafeDefaults: s.opts.HasSafeDefaults,
 	}
 	return s.recordApp(s.app)
 }

@@ -133,9 +133,13 @@ func hasExited(pid int) bool {
 }
 
 func (s *Sandbox) makeKeys() error {
+	newMember := keys.NewMember
+	if s.opts.HasSafeDefaults {
+		newMember = keys.NewHybridMember
+	}
 	for i := range s.opts.Members {
 		name := fmt.Sprintf("member%d", i)
-		m, err := keys.NewMember(rand.Reader, name, keys.ValidForDays(time.Now(), certValidityDays))
+		m, err := newMember(rand.Reader, name, keys.ValidForDays(time.Now(), certValidityDays))
 		if err != nil {
 			return err
 		}

@@ -75,7 +75,7 @@ func TestAnUnawaitedPromiseIsReported(t *testing.T) {
 		"src/a.js":       `export const f = () => (async () => ({}))();`,
 		"test/a.test.js": header + `test("", s => s.anonymous.call("GET", "/app/a"));`,
 	})
-	for top, isReported := range map[string]bool{"": true, `"await_promise": true,`: false} {
+	for top, isReported := range map[string]bool{"": false, `"await_promise": false,`: true} {
 		fixture.Check(t, os.WriteFile(filepath.Join(dir, "app.json"), []byte(`{`+top+`"endpoints": {
 			"/a": {"get": {"js_module": "a.js", "js_function": "f", "mode": "readonly",
 			"authn_policies": []}}}}`), 0o600))

@@ -22,6 +22,7 @@ import (
 	"concordat/ledger/base/foreign"
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/kv"
+	"concordat/node/tools/develop/appdefaults"
 	"concordat/node/tools/develop/appfolder"
 	"concordat/node/tools/develop/dev/sourcemap"
 	"concordat/node/tools/develop/testbed"
@@ -94,7 +95,8 @@ func (s *Suite) readVersion(ctx context.Context, path string,
 		return nil, errors.New(`deploy needs a path that begins at the app's folder, such as "test/v1" or "."`)
 	}
 	path = filepath.Join(s.dir, path)
-	b, err := (&appfolder.Reader{Writes: true, Warn: output.warn}).Read(ctx, path)
+	r := &appfolder.Reader{Writes: true, Form: appdefaults.ByContent, Warn: output.warn}
+	b, err := r.Read(ctx, path)
 	if err == nil {
 		output.maps = sourcemap.Load(path, b.Sources())
 	}
