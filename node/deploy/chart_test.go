@@ -40,8 +40,9 @@ func testPreviousRelease(r *release) {
 		program, root, commit))
 	const identity = "{.metadata.uid} {.spec.replicas}"
 	before := r.get("statefulset/ledger", identity)
-	r.do(upgrade + "--reuse-values")
-	r.do(upgrade + "-f kubernetes/values.yaml")
+	r.refuse(upgrade+"--reuse-values", "backup.onVolume=true")
+	r.do(upgrade + "--reuse-values --set backup.onVolume=true")
+	r.do(upgrade + "-f kubernetes/values.yaml --set backup.onVolume=true")
 	fixture.Equal(r.t, r.get("statefulset/ledger", identity), before)
 }
 

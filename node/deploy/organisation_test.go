@@ -10,9 +10,10 @@ import (
 // export makes an organisation's values as the manual does, and returns the arguments of Helm.
 func (r *release) export() string {
 	r.do(`concordat init member alice
-		concordat init service alice.card --address alice.example.com:8000
-		concordat kubernetes export --namespace ledger`)
-	return " ledger node/deploy/chart --namespace ledger -f kubernetes/values.yaml "
+		concordat init service alice.card --platform virtual --address alice.example.com:8000
+		concordat kubernetes export --namespace ledger --no-follower-address`)
+	return " ledger node/deploy/chart --namespace ledger -f kubernetes/values.yaml " +
+		"--set backup.onVolume=true "
 }
 
 const usualValues = `
@@ -86,6 +87,7 @@ func testRefusals(r *release) {
 		"storage.storageClass=fast":                                  "'storageClass' not allowed",
 		"deviceGroups[0]=sgx_prv":                                    "deviceGroups/0",
 		"quoteProvider.pccs_url=https://pccs.example":                "pccs_url",
+		"backup.onVolume=false":                                      "set backup.place to a store elsewhere",
 		"backup.place=/backup":                                       "backup/place",
 		"backup.place=s3://a":                                        "needs backup.endpoint",
 		"backup.place=s3://a,backup.endpoint=https://s3.example.com": "needs backup.secret",
@@ -97,7 +99,7 @@ func testRefusals(r *release) {
 	}
 	r.refuse("helm template ledger node/deploy/chart", "concordat kubernetes export")
 	r.do("helm lint --strict --kube-version=1.34.0 node/deploy/chart -f kubernetes/values.yaml " +
-		"--namespace ledger --set organisation.release=test-release")
+		"--namespace ledger --set organisation.release=test-release,backup.onVolume=true")
 	azure := r.do("helm template" + args + "--set backup.place=az://ledger/a,backup.secret=azure")
 	fixture.Contains(r.t, azure, `"az://ledger/a"`, `secretRef: {name: "azure"`)
 	fixture.Equal(r.t, strings.Contains(azure, "AWS_"), false)

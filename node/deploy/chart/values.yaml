@@ -63,14 +63,15 @@ backup:
   timeZone: ""
   # A run that takes longer is ended, and the next one continues it.
   deadlineSeconds: 21600
-  # s3://BUCKET/PREFIX or az://CONTAINER/PREFIX. If it is empty, the backup goes to a volume at the
-  # node's worker. Of the next four values, Azure needs only secret.
+  # s3://BUCKET/PREFIX or az://CONTAINER/PREFIX. Of the next four values, Azure needs only secret.
   place: ""
   endpoint: ""          # https://HOST:PORT
   region: ""
   secret: ""            # a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AZURE_STORAGE_CONNECTION_STRING
   ca: ""                # the certificates to trust for the store, in PEM, if it has a private authority
   flags: []             # of `concordat backup run`
+  # For a trial, in place of a store: a volume at the node's worker, which is lost with the node.
+  onVolume: false
   storage: {size: 20Gi, className: ""}
   resources:
     requests: {cpu: 100m, memory: 256Mi}

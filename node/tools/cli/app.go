@@ -13,7 +13,7 @@ import (
 
 func (a *app) appCmd() *cobra.Command {
 	return a.groupCmd("app", "Work with applications", "",
-		"  concordat app new notes --library\n  concordat app proposal js-apps/banking > banking.json",
+		"  concordat app new notes\n  concordat app proposal js-apps/banking > banking.json",
 		a.appNewCmd(), a.appTestCmd(), gov.DeployCommand(a.App), a.appProposalCmd(),
 		a.appDigestCmd(), a.appUpdateCmd())
 }
@@ -32,9 +32,7 @@ func (a *app) appProposalCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if unchecked {
-				a.Warn(bundle.CheckProperties(b.Metadata)...)
-			} else {
+			if !unchecked {
 				warnings, err := appcheck.ForProposal(c.Context(), b)
 				a.Warn(warnings...)
 				if err != nil {
@@ -53,6 +51,7 @@ func (a *app) appProposalCmd() *cobra.Command {
 		},
 	}
 	note.AddFlags(c)
+	a.AddCCFFlag(c)
 	c.Flags().BoolVar(&unchecked, "unchecked", false,
 		"do not check that the modules load and export the functions of the endpoints: calls of a missing one answer 500")
 	return c

@@ -8,7 +8,7 @@ import (
 )
 
 func (a *app) appDigestCmd() *cobra.Command {
-	return &cobra.Command{
+	c := &cobra.Command{
 		Use:     "digest DIR",
 		Short:   "Print the digest that names an app in proposals, proofs and pins",
 		Long:    "DIR holds app.json and src/. The digest covers the modules and the endpoints, as they are deployed.",
@@ -28,4 +28,6 @@ func (a *app) appDigestCmd() *cobra.Command {
 			})
 		},
 	}
+	a.AddCCFFlag(c)
+	return c
 }

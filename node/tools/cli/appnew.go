@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/develop/appdefaults"
 	"concordat/node/tools/develop/scaffold"
 )
 
@@ -25,18 +26,21 @@ func (a *app) appNewCmd() *cobra.Command {
 		Use:   "new NAME",
 		Short: "Write a small app with a test, ready for concordat dev",
 		Long: "Makes the folder NAME here, with an app in JavaScript that keeps notes, and prints the next commands. It never overwrites.\n" +
-			"With --library the app declares its tables, callers and routes in code, and gets their safeguards by default. Without it, the\n" +
-			"app uses the node's own API, as those of CCF do.\n" +
+			"The app declares its tables, callers and routes with the app library, and gets their safeguards. With --library=false\n" +
+			"it uses the node's own API, as those of CCF do.\n" +
 			"An app in Go is built with Concordat's source: the clone that contains this folder or this program, or what --source names.",
-		Example: "  concordat app new notes --library\n  concordat app new notes --library --typescript\n" +
+		Example: "  concordat app new notes\n  concordat app new notes --typescript\n" +
 			"  concordat app new notes --go --source git.example/acme/concordat.git@109eb08",
 		Args: exactArgs(1, "the app's name"),
 		RunE: func(c *cobra.Command, args []string) error {
+			if f.inGo && !c.Flags().Changed("library") {
+				f.hasLibrary = false
+			}
 			return a.runAppNew(c.Context(), f, args[0])
 		},
 	}
 	c.Flags().BoolVar(&f.inTypeScript, "typescript", false, "write it in TypeScript")
-	c.Flags().BoolVar(&f.hasLibrary, "library", false, "write it with the app library")
+	c.Flags().BoolVar(&f.hasLibrary, "library", true, "write it with the app library")
 	c.Flags().BoolVar(&f.inGo, "go", false, "write it in Go, to be compiled into the node")
 	c.Flags().StringVar(&f.source, "source", "",
 		"with --go: the folder of a clone of Concordat, or HOST/PATH.git@COMMIT")
@@ -77,7 +81,7 @@ func (a *app) runAppNew(ctx context.Context, f appNewFlags, name string) error {
 		return err
 	}
 	if s.HasLibrary && s.Language == scaffold.JavaScript { // TypeScript needs a build first
-		if _, err := a.DeveloperReader(true).Read(ctx, name); err != nil {
+		if _, err := a.DeveloperReader(appdefaults.Safe, true).Read(ctx, name); err != nil {
 			return err
 		}
 		files = append(files, "app.json", "schema.json")

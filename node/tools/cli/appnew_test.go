@@ -19,7 +19,7 @@ func TestAppNew(t *testing.T) {
 		runCLI(t, append([]string{"app", "new"}, args...)...).Exits(exitUsage).PrintsStderr(want)
 	}
 	fixture.Equal(t, len(fixture.Must(os.ReadDir("."))(t)), 0, "files written")
-	runCLI(t, "app", "new", "notes").Exits(exitOK).Prints("src/notes.js", "  concordat dev .\n")
+	runCLI(t, "app", "new", "notes").Exits(exitOK).Prints("src/main.js", "  concordat dev .\n")
 	runCLI(t, "app", "proposal", "notes").Exits(exitOK).Prints("set_js_app")
 	runCLI(t, "app", "new", "notes", "--typescript").Exits(exitError).PrintsStderr("exists already")
 }

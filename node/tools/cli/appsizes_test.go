@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"strings"
@@ -15,7 +16,8 @@ import (
 func writeSizedApp(t *testing.T, setting, endpoint string, paths ...string) {
 	fixture.Tree(t, ".", map[string]string{
 		"app.json": `{"confidential": ` + setting + `, "endpoints": {"/{row}/{body}": {"post": {
-			"js_module": "m.js", "js_function": "f", "mode": "readwrite",` + endpoint + `
+			"js_module": "m.js", "js_function": "f", "mode": "readwrite",
+			` + cmp.Or(endpoint, `"idempotency_key": false,`) + `
 			"authn_policies": ["user_cert"]}}}}`,
 		"src/m.js": `export function f({ params }) {
 			ccf.kv.t.set(ccf.strToBuf("k"), new ArrayBuffer(+params.row));

@@ -13,6 +13,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/develop/appcheck"
+	"concordat/node/tools/develop/appdefaults"
 	"concordat/node/tools/develop/testrun"
 )
 
@@ -41,6 +42,7 @@ func (a *app) appTestCmd() *cobra.Command {
 		},
 	}
 	c.Flags().StringVar(&f.run, "run", "", "run only the tests whose names match this regular expression")
+	a.AddCCFFlag(c)
 	c.Flags().BoolVar(&f.noBuild, "no-build", false, "test the modules as they are, and run no script")
 	return c
 }
@@ -101,7 +103,7 @@ func (a *app) runAppTest(ctx context.Context, f appTestFlags, dir string) error 
 
 func (a *app) loadAppTests(ctx context.Context, f appTestFlags,
 	dir string) (*testrun.Suite, *bundle.Bundle, error) {
-	b, err := a.DeveloperReader(f.noBuild).Read(ctx, dir)
+	b, err := a.DeveloperReader(appdefaults.ByContent, f.noBuild).Read(ctx, dir)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -29,6 +30,10 @@ func isOfNode(path string) bool { return strings.HasPrefix(path, "/node/") }
 // are. What Read cannot send waits for the commit, which confirms what it has read too.
 func (f *callFlags) exchange(ctx context.Context, c *client.Client, path string,
 	header http.Header, body []byte) (*client.Answer, error) {
+	if !f.committed { // a closed service then waits only for what the request demands
+		header = header.Clone()
+		header.Set("X-Concordat-Attempt", rand.Text())
+	}
 	if !f.committed || isOfNode(path) || header.Get(waitHeader) != "" {
 		return c.Do(ctx, f.method, path, header, body)
 	}

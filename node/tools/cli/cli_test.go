@@ -239,7 +239,10 @@ func TestAppProposal(t *testing.T) {
 			"app.json": `{"endpoints":{"/a":{"put":{"js_module":"a.js","js_function":"put","mode":"readwrite","forwarding_required":"always","authn_policies":[]}}}}`,
 			"src/a.js": c.source,
 		})
-		got := runCLI(t, "app", "proposal", dir).Exits(c.code)
+		if c.code == exitOK {
+			runCLI(t, "app", "proposal", dir).Exits(exitOK).PrintsNoStderr()
+		}
+		got := runCLI(t, "app", "proposal", dir, "--ccf").Exits(c.code)
 		if !strings.HasPrefix(got.Errs, c.says) || (c.says == "") != (got.Errs == "") {
 			t.Errorf("%s: %q", c.source, got.Errs)
 		}

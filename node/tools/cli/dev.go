@@ -17,7 +17,7 @@ import (
 	"concordat/js-apps/bundle"
 	"concordat/node/client/credential"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/develop/appfolder"
+	"concordat/node/tools/develop/appdefaults"
 	"concordat/node/tools/develop/dev"
 	"concordat/node/tools/develop/sandbox"
 )
@@ -54,6 +54,8 @@ func (a *app) devCmd() *cobra.Command {
 			"--resume goes on with the workspace's service and data, by a recovery. Clients that trust ca_cert.pem need nothing new.\n" +
 			"--inspect TXID runs the request of a committed transaction again, on the tables as they were, with the console on.\n" +
 			"--table NAME prints the rows of a table as they are, while the service runs or after it ended.\n" +
+			"The service and its app have the safe defaults. They behave as in CCF with --ccf, with a flag of CCF's sandbox.sh, or\n" +
+			"for an app that uses nothing of Concordat's.\n" +
 			"It takes the usual flags of CCF's sandbox.sh. With --accept-all, proposals need no votes, as in CCF's installed sandbox.\n" +
 			"The platform is virtual: nothing is protected from this machine, and the workspace keeps requests in the clear.",
 		Example: "  concordat dev js-apps/banking\n  concordat dev --members 3 --http-port 8443 my-app\n  concordat dev --nodes 3\n" +
@@ -61,6 +63,7 @@ func (a *app) devCmd() *cobra.Command {
 			"  concordat dev --builtin ledger\n  concordat dev --resume\n  concordat dev --inspect 2.31\n  concordat dev --table notes",
 		Args: atMostOne("the app's folder"),
 		RunE: func(c *cobra.Command, args []string) error {
+			a.IsForCCF = a.IsForCCF || hasSandboxFlag(c.Flags())
 			args, err := applySandboxFlags(c.Flags(), args)
 			switch {
 			case err != nil:
@@ -98,6 +101,8 @@ func (a *app) devCmd() *cobra.Command {
 	c.Flags().BoolVar(&f.noBuild, "no-build", false, "serve the modules as they are, and run no script")
 	c.Flags().BoolVar(&f.quiet, "quiet", false,
 		"show only requests that failed or printed something")
+	c.Flags().BoolVar(&a.IsForCCF, "ccf", false,
+		"behave as CCF does: open to strangers, with RSA keys, and with the app as it is written")
 	f.addSandboxFlags(c.Flags())
 	f.addWebFlags(c.Flags())
 	f.inspect.addFlags(c.Flags())
@@ -123,15 +128,31 @@ func findEnclave(program string, l *dev.Live) (*sandbox.Enclave, error) {
 // devApp is the app to deploy: a folder, which is watched, or the banking app in the binary.
 type devApp struct {
 	dir string // "" if it is not a folder
-	// build is nil for no app. watchFolder sets it for a folder.
+	// build is nil for no app. watchApp sets it for a folder.
 	build func() (*bundle.Bundle, error)
 }
 
-// watchFolder sets build, if the app is a folder.
-func (app *devApp) watchFolder(ctx context.Context, r *appfolder.Reader, l *dev.Live) {
-	if r.Watches, r.Warn = true, l.WarnOfApp; app.dir != "" {
-		app.build = func() (*bundle.Bundle, error) { return r.Read(ctx, app.dir) }
+// watchApp sets build, if the app is a folder. It reports whether the service is to behave as in
+// CCF, for which it reads that folder once.
+func (a *app) watchApp(ctx context.Context, app *devApp, f *devFlags, l *dev.Live) (isForCCF bool) {
+	if app.dir == "" {
+		return a.IsForCCF
 	}
+	r := a.DeveloperReader(appdefaults.ByContent, f.noBuild)
+	r.Watches, r.Warn = true, l.WarnOfApp
+	first, err := r.Read(ctx, app.dir)
+	app.build = func() (*bundle.Bundle, error) {
+		if first == nil && err == nil {
+			return r.Read(ctx, app.dir)
+		}
+		defer func() { first, err = nil, nil }()
+		return first, err
+	}
+	if err != nil || a.IsForCCF || !appdefaults.IsForCCF(first) {
+		return a.IsForCCF
+	}
+	l.Remark(`the app uses nothing of Concordat's, so it runs as in CCF; with "confidential": true in app.json it runs as a real service would run it`)
+	return true
 }
 
 func (f *devFlags) selectApp(args []string) (devApp, error) {
@@ -143,7 +164,15 @@ func (f *devFlags) selectApp(args []string) (devApp, error) {
 	case len(args) > 0:
 		return devApp{dir: args[0]}, nil
 	}
-	return devApp{build: func() (*bundle.Bundle, error) { return bundle.Read(banking.App()) }}, nil
+	return devApp{build: readBanking}, nil
+}
+
+func readBanking() (*bundle.Bundle, error) {
+	b, err := bundle.Read(banking.App())
+	if err == nil {
+		b, _, err = appdefaults.Apply(b, appdefaults.Safe)
+	}
+	return b, err
 }
 
 // appToDeploy returns the app that dev deploys. With a built-in application that is nothing, and
@@ -203,7 +232,7 @@ func (a *app) runDev(ctx context.Context, f devFlags, args []string) error {
 	started := time.Now()
 	l := dev.NewLive(a.Err, f.quiet, app.dir)
 	defer l.Close()
-	app.watchFolder(ctx, a.DeveloperReader(f.noBuild), l)
+	isForCCF := a.watchApp(ctx, &app, &f, l)
 	enclave, err := findEnclave(f.enclave, l)
 	if err != nil {
 		return err
@@ -216,7 +245,7 @@ func (a *app) runDev(ctx context.Context, f devFlags, args []string) error {
 		MaxBody: sandbox.BundleSize, Enclave: enclave, Lasting: true, AppDir: app.dir,
 		Workspace: f.workspace, App: l.WrapBuild(ctx, app.build), Nodes: f.nodes,
 		Members: f.members, Builtin: f.builtin,
-		Users: f.users, Port: f.port, HTTP2: f.http2,
+		Users: f.users, Port: f.port, HTTP2: f.http2, HasSafeDefaults: !isForCCF,
 		Constitution: founding.Constitution, Completed: founding.Completed,
 		AcceptsAll: founding.AcceptsAll, Issuers: founding.Issuers, Kept: founding.Kept,
 		SignatureDelay: f.delay, Binary: binary, Progress: l.Remark, Observe: l.ConsumeEvents,

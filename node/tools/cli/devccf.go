@@ -32,6 +32,14 @@ func (f *devFlags) addSandboxFlags(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.acceptAll, "accept-all", false, "accept each valid proposal at once, without votes")
 }
 
+// hasSandboxFlag reports whether the command line has one of those flags.
+func hasSandboxFlag(flags *pflag.FlagSet) (found bool) {
+	own := pflag.NewFlagSet("sandbox.sh", pflag.ContinueOnError)
+	new(devFlags).addSandboxFlags(own)
+	own.VisitAll(func(f *pflag.Flag) { found = found || flags.Changed(f.Name) })
+	return found
+}
+
 // applySandboxFlags sets the flags of dev that the aliases stand for, and returns its arguments.
 func applySandboxFlags(flags *pflag.FlagSet, args []string) ([]string, error) {
 	for _, alias := range sandboxAliases {

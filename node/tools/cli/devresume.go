@@ -28,6 +28,7 @@ func (a *app) resumeDev(c *cobra.Command, f devFlags, args []string) error {
 	if f.acceptAll && !r.AcceptsAll {
 		return usage("--accept-all: the service in %s began without it: leave the flag out, or --resume", f.workspace)
 	}
+	a.IsForCCF = a.IsForCCF || !r.HasSafeDefaults
 	if !c.Flags().Changed("http2") {
 		f.http2 = r.HTTP2
 	}

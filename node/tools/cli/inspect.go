@@ -16,6 +16,8 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/node/client/credential"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/develop/appdefaults"
+	"concordat/node/tools/develop/appfolder"
 	"concordat/node/tools/develop/dev"
 	"concordat/node/tools/develop/dev/sourcemap"
 )
@@ -210,7 +212,7 @@ func (a *app) loadSourceMaps(ctx context.Context, args []string) *sourcemap.File
 	if len(args) == 0 {
 		return nil
 	}
-	b, err := a.ReadApp(ctx, args[0])
+	b, err := (&appfolder.Reader{Form: appdefaults.AsWritten}).Read(ctx, args[0])
 	if err != nil {
 		return nil
 	}

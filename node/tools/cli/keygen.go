@@ -35,12 +35,15 @@ func (a *app) keygenCmd() *cobra.Command {
 		Use:   "keygen",
 		Short: "Generate the keys of a member, a user or an operator",
 		Long: "Writes NAME_privk.pem and NAME_cert.pem (a self-signed certificate, valid for a year). With --enc-key also\n" +
-			"NAME_enc_privk.pem and NAME_enc_pubk.pem, an RSA-3072 pair: a member who has one receives a recovery share.\n" +
-			"With --post-quantum that pair is hybrid, of ML-KEM-768 and X25519.\n" +
+			"NAME_enc_privk.pem and NAME_enc_pubk.pem: a member who has such a pair receives a recovery share. It is hybrid, of\n" +
+			"ML-KEM-768 and X25519; with --post-quantum=false it is of RSA-3072, which CCF's tools need.\n" +
 			"Private keys are readable by their owner only; an existing file is never overwritten.",
 		Example: "  concordat keygen --name alice --enc-key --dir keys",
 		Args:    exactArgs(0, "no arguments"),
-		RunE:    func(*cobra.Command, []string) error { return a.runKeygen(f) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			f.encryption = f.encryption || f.isHybrid && c.Flags().Changed("post-quantum")
+			return a.runKeygen(f)
+		},
 	}
 	c.Flags().StringVar(&f.name, "name", "",
 		"name of the member, user or operator; becomes the certificate's common name")
@@ -49,7 +52,8 @@ func (a *app) keygenCmd() *cobra.Command {
 		"identity curve: secp256r1, secp384r1 or secp521r1")
 	c.Flags().BoolVar(&f.encryption, "enc-key", false,
 		"also make an encryption pair for a recovery share")
-	c.Flags().BoolVar(&f.isHybrid, "post-quantum", false, "as --enc-key, with a hybrid pair")
+	c.Flags().BoolVar(&f.isHybrid, "post-quantum", true,
+		"make that pair hybrid; naming this flag implies --enc-key")
 	return cmdutil.AllowIDOutput(c)
 }
 
@@ -114,7 +118,7 @@ func writeIdentity(f keygenFlags, curve elliptic.Curve) (keygenResult, error) {
 		return r, err
 	}
 	files := []keyFile{{"_privk.pem", private, 0o600}, {"_cert.pem", cert, 0o644}}
-	if f.encryption || f.isHybrid {
+	if f.encryption {
 		more, err := generateEncryptionFiles(f.isHybrid)
 		if err != nil {
 			return r, err

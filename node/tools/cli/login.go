@@ -14,6 +14,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/client/profile"
+	"concordat/node/nodeapi"
 	"concordat/node/tools/cli/cmdutil"
 )
 
@@ -181,8 +182,11 @@ func checkProfile(c *cobra.Command, p *profile.Profile) error {
 		return err
 	}
 	defer service.Close()
+	if member == nil {
+		return service.GetJSON(ctx, nodeapi.NetworkPath, new(struct{}))
+	}
 	members, err := service.Members(ctx)
-	if err != nil || member == nil || slices.ContainsFunc(members, func(m client.MemberInfo) bool {
+	if err != nil || slices.ContainsFunc(members, func(m client.MemberInfo) bool {
 		return m.ID == member.ID
 	}) {
 		return err

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -76,7 +77,7 @@ func (w *loginWorld) expectSigned(line, want string) {
 	result, got := w.run(line), ""
 	for name, s := range map[string]*loginService{"bank": w.bank, "other": w.other} {
 		s.mu.Lock()
-		for _, signer := range s.signers {
+		for _, signer := range slices.Compact(s.signers) { // a preview is signed too
 			got += signer + " for " + name
 		}
 		s.signers = nil

@@ -31,12 +31,20 @@ func (a *app) applyProfileAndShortcut(c *cobra.Command) error {
 		return nil
 	}))
 	c.SetContext(a.WithReaderKeys(c, func() *profile.Profile {
-		if active != nil || c.Flag("profile") != nil {
+		named := c.Flag("profile")
+		if active != nil || named != nil && named.Changed {
 			return active
 		}
 		// A folder may come from anywhere, so its signer counts only once it is checked.
-		if p := findProfile(); p != nil && a.ProfileStore().CheckFolder(".", p) == nil {
+		p := findProfile()
+		isChecked := p != nil && a.ProfileStore().CheckFolder(".", p) == nil
+		switch {
+		case isChecked && named != nil: // it gave way to another certificate: no voting key for that
+			return &profile.Profile{MemberCert: p.MemberCert, Memory: p.Memory}
+		case isChecked:
 			return p
+		case named != nil:
+			return nil
 		}
 		return &profile.Profile{MemberKey: "member_privk.pem"} // join can begin with bare keys
 	}))

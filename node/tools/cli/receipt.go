@@ -91,6 +91,7 @@ func (a *app) receiptVerifyCmd() *cobra.Command {
 	c.Flags().BoolVar(&f.demands.AllowUncommitted, "allow-uncommitted", false,
 		"accept a receipt that proves no commit: that of a signature, or one of an old release of CCF")
 	f.proof.addFlags(c)
+	a.AddCCFFlag(c)
 	return c
 }
 

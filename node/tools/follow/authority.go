@@ -28,14 +28,19 @@ func (v *verifier) recordAuthority(ev *history.Event) {
 	tx := v.history.Begin()
 	defer tx.Release()
 	row, _, _ := tables.Authority.Get(tx) // the audit reports a bad row
+	// An earlier decision that was not run may have chosen the members who voted.
+	isVoted := ev != nil && (ev.Replayed || v.IsSuccessorVoted) && len(ev.Discrepancies) == 0 &&
+		v.history.Summary().NotRun == 0
+	if ev != nil {
+		v.IsSuccessorVoted = isVoted && row.IsSuccessorDue
+	}
 	id := verified.KeyID([]byte(row.Cert))
 	if id == "" || slices.Contains(v.Authorities, id) {
 		return
 	}
 	v.Authorities, v.VotedAuthority = append(slices.Clip(v.Authorities), id), ""
 	v.VotedOverlap = nil
-	// An earlier decision that was not run may have chosen the members who voted.
-	if ev != nil && ev.Replayed && len(ev.Discrepancies) == 0 && v.history.Summary().NotRun == 0 {
+	if isVoted {
 		v.VotedAuthority, v.VotedOverlap = row.Cert, row.Former
 	}
 	v.trustChanged = true

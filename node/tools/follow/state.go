@@ -41,6 +41,8 @@ type resumeState struct {
 	VotedAuthority string   `json:",omitempty"`
 	// VotedOverlap is the authority that members let last beside VotedAuthority, or nil.
 	VotedOverlap *tables.FormerAuthority `json:",omitempty"`
+	// IsSuccessorVoted: the follower verified a vote for an authority that is yet to be made.
+	IsSuccessorVoted bool `json:",omitempty"`
 	// Goal is set while the follower is on a route that a lookahead proved. No trusted service may
 	// have signed the head then, so the next lookahead could not prove the route again.
 	Goal *sourceplan.SignedRoot `json:",omitempty"`

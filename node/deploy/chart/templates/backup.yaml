@@ -1,6 +1,9 @@
 {{- include "checkOrganisation" . }}
 {{- if .Values.backup.enabled }}
 {{- $backup := .Values.backup }}
+{{- if not (or $backup.place $backup.onVolume) }}
+{{- fail "set backup.place to a store elsewhere, as s3://BUCKET/PREFIX; or backup.onVolume=true for a volume that is lost with the node" }}
+{{- end }}
 apiVersion: batch/v1
 kind: CronJob
 metadata:

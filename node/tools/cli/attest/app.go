@@ -13,6 +13,8 @@ import (
 	"concordat/node/attest/pin"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/develop/appdefaults"
+	"concordat/node/tools/develop/appfolder"
 )
 
 // ReadAppFlag returns the digest that --app gives, or that of the folder which it names. It returns
@@ -33,6 +35,10 @@ func ReadAppFlag(a *cmdutil.App, c *cobra.Command) (string, error) {
 	b, err := a.ReadApp(c.Context(), value)
 	if err != nil {
 		return "", cmdutil.Usagef("--app is neither 64 hex digits nor an app's folder: %w", err)
+	}
+	written, err := (&appfolder.Reader{Form: appdefaults.AsWritten}).Read(c.Context(), value)
+	if err == nil && written.Hash() != b.Hash() {
+		a.RefusalHint = "If the app was deployed with --ccf, or before 0.8.0, add --ccf"
 	}
 	return b.Digest()
 }

@@ -67,6 +67,7 @@ func (a app) verifyCmd() *cobra.Command {
 		"certificate of the service, if you have it from somebody you trust; or a former pin of that service")
 	c.Flags().StringVar(&f.pin, "pin", "",
 		"file with the expected code, versions and certificate; it is written if it does not exist")
+	a.AddCCFFlag(c)
 	c.Flags().String("app", "",
 		"digest or folder of the JavaScript app that must be deployed; a new pin then names it")
 	c.Flags().BoolVar(&f.recovered, "recovered", false,

@@ -9,19 +9,36 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"concordat/js-apps/bundle"
+	"concordat/node/tools/develop/appdefaults"
 	"concordat/node/tools/develop/appfolder"
 )
 
+// AddCCFFlag declares --ccf for a command that reads an app's folder.
+func (a *App) AddCCFFlag(c *cobra.Command) {
+	c.Flags().BoolVar(&a.IsForCCF, "ccf", false,
+		"take the app as it is written, as CCF does, without the safe settings that it leaves out")
+}
+
+// AppForm returns the form that the command line asks for, or else the command's usual one.
+func (a *App) AppForm(usual appdefaults.Form) appdefaults.Form {
+	if a.IsForCCF {
+		return appdefaults.AsWritten
+	}
+	return usual
+}
+
 // ReadApp returns the app of a folder for a command that runs no script, and writes nothing there.
 func (a *App) ReadApp(ctx context.Context, path string) (*bundle.Bundle, error) {
-	return (&appfolder.Reader{Warn: a.Warn}).Read(ctx, path)
+	return (&appfolder.Reader{Form: a.AppForm(appdefaults.Safe), Warn: a.Warn}).Read(ctx, path)
 }
 
 // DeveloperReader is for a command that works on the developer's own app. It updates the generated
 // files, and builds the app unless it is told not to.
-func (a *App) DeveloperReader(noBuild bool) *appfolder.Reader {
-	r := &appfolder.Reader{Writes: true, Warn: a.Warn}
+func (a *App) DeveloperReader(usual appdefaults.Form, noBuild bool) *appfolder.Reader {
+	r := &appfolder.Reader{Writes: true, Form: a.AppForm(usual), Warn: a.Warn}
 	if !noBuild {
 		r.Build = a.runBuildScript
 	}

@@ -75,6 +75,10 @@ type App struct {
 	Stdio
 	Env    func(string) string
 	Output string // "text", "json" or "id"
+	// IsForCCF is the flag of AddCCFFlag.
+	IsForCCF bool
+	// RefusalHint follows the text of a failed verification, if there is one.
+	RefusalHint string
 
 	files namedFiles
 }
@@ -143,6 +147,8 @@ func (a *App) ReportError(command string, err error) int {
 		return code
 	case code == ExitUsage:
 		text += fmt.Sprintf("; see `%s --help`", command)
+	case code == ExitRefused && a.RefusalHint != "":
+		text += ". " + a.RefusalHint
 	case errors.Is(err, client.ErrUnknown): // the error ends with its own advice
 	case errors.Is(err, syscall.ECONNREFUSED):
 		text += ": is the service running there? Name its address with --url"

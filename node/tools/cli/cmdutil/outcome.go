@@ -18,10 +18,9 @@ import (
 func NotRetryable(err error) error { return &run.ExitError{Code: ExitError, Err: err} }
 
 // Propose submits a proposal, and then a ballot unless that is "". The same command would make a
-// second proposal, so a failure is retryable only if there is no first one. beforeVote gets the id
-// of the proposal before the ballot is signed.
+// second proposal, so a failure is retryable only if there is no first one.
 func Propose(ctx context.Context, service *client.Client, m *client.Member, text []byte,
-	ballot string, beforeVote func(id string)) (*client.Proposal, error) {
+	ballot string) (*client.Proposal, error) {
 	p, err := service.Propose(ctx, m, text)
 	if errors.Is(err, client.ErrUnknown) {
 		err = fmt.Errorf("%w. Before you propose it again, look for it with `concordat gov show`", err)
@@ -29,7 +28,6 @@ func Propose(ctx context.Context, service *client.Client, m *client.Member, text
 	if err != nil || ballot == "" || p.State != string(tables.Open) {
 		return p, err
 	}
-	beforeVote(p.ID)
 	voted, err := service.Vote(ctx, m, p.ID, ballot)
 	if err != nil {
 		return nil, NotRetryable(explainFailedVote(p.ID, err))

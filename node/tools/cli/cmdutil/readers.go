@@ -25,8 +25,11 @@ import (
 
 const readerFlag = "reader-key"
 
-// AddReaderFlag is for the commands whose main work needs files or metrics.
+// AddReaderFlag declares --reader-key, unless the command has it.
 func AddReaderFlag(c *cobra.Command) {
+	if c.Flags().Lookup(readerFlag) != nil {
+		return
+	}
 	c.Flags().String(readerFlag, "",
 		"private key to present to a closed service, or with a backup's report; the default is CONCORDAT_READER_KEY, or the key of your follower, operator or member")
 }
@@ -97,7 +100,7 @@ func (r *readerKeys) each(yield func(*tls.Certificate) bool) {
 	}
 }
 
-// listUnlockedFiles returns where the keys of the follower and the operator may be.
+// listUnlockedFiles returns where the keys of the follower, the operator and a sandbox may be.
 func (r *readerKeys) listUnlockedFiles() (names []string) {
 	p := r.profile()
 	if name := r.value("follower-key"); name != "" {
@@ -108,6 +111,9 @@ func (r *readerKeys) listUnlockedFiles() (names []string) {
 			names = append(names, followerkeys.FileOf(dir).Names()...)
 		}
 	}
+	if sandbox := r.findSandbox(); sandbox != "" {
+		names = append(names, filepath.Join(sandbox, "member0_privk.pem"))
+	}
 	if p.MemberCert == "" {
 		return names
 	}
@@ -117,6 +123,19 @@ func (r *readerKeys) listUnlockedFiles() (names []string) {
 		names = append(names, filepath.Join(filepath.Dir(p.MemberCert), dir, "operator_privk.pem"))
 	}
 	return names
+}
+
+// findSandbox returns the folder with the keys of the sandbox that the command is about, or "".
+func (r *readerKeys) findSandbox() string {
+	const common = "sandbox_common"
+	if workspace := r.value("workspace"); workspace != "" {
+		return filepath.Join(workspace, common)
+	}
+	if cert, err := filepath.Abs(r.value("service-cert")); err == nil &&
+		filepath.Base(filepath.Dir(cert)) == common {
+		return filepath.Dir(cert)
+	}
+	return ""
 }
 
 func (r *readerKeys) loadNamed() *tls.Certificate {

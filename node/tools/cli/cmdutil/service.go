@@ -45,6 +45,7 @@ func (s *ServiceFlags) AddFlags(c *cobra.Command, env func(string) string) {
 	c.Flags().StringVar(&s.URL, "url", cmp.Or(env("CONCORDAT_URL"), DefaultURL),
 		"address of the service, or of several of its nodes, separated by commas; CONCORDAT_URL is the default if set")
 	c.Flags().StringVar(&s.Cert, "service-cert", "service_cert.pem", "certificate of the service")
+	AddReaderFlag(c)
 	UseProfile(c)
 }
 

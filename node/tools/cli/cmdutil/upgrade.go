@@ -25,10 +25,12 @@ func (f *UpgradeFlags) AddFlags(c *cobra.Command) {
 		"of the new code, on SEV-SNP; on the virtual platform the program's SHA-256")
 	c.Flags().BoolVar(&r.Unattended, "unattended", false,
 		"also prepare the service to come back from a power cut by itself")
+	c.Flags().BoolVar(&r.KeepsCCF, "ccf", false,
+		"leave a service of 0.7.0 open to strangers and to TLS 1.2, as CCF is")
 	c.Flags().IntVar(&f.trialDays, "trial-days", tables.DefaultTrialDays,
 		"how long the old code stays listed after the last restart")
 	c.Flags().BoolVar(&r.EndTrial, "end-trial", false,
-		"drop the old code now, as members must after a security fix")
+		"drop the old code now")
 }
 
 // Fetch asks the service how far the upgrade is. args may name the new program.

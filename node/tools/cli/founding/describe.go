@@ -142,13 +142,18 @@ func writeCharter(w io.Writer, c *founding.Charter, own string) {
 		r.CertificateDays, r.RenewalDays)
 	line("recovery", "after a power cut, the followers of more than half of the members open the service")
 	line("authority", "one certificate for clients, across recoveries, for %d days", r.AuthorityDays)
+	if c.IsLikeCCF {
+		line("behaviour", "CCF's, in place of the safe defaults")
+	}
 	if r.Closed {
-		line("strangers", "get no ledger files, snapshots, keyring or metrics")
+		line("strangers", "get only what a client needs to connect and to verify, over TLS 1.3")
+	} else {
+		line("strangers", "ANYBODY can read users, members, proposals, code and metrics, and copy the encrypted ledger")
 	}
 	if c.IsPostQuantum() {
 		line("secrecy", "post-quantum: only hybrid keys get secrets, and CCF cannot recover the ledger")
-	} else if slices.ContainsFunc(c.Cards, founding.Card.IsHybrid) {
-		line("secrecy", "not post-quantum, since some cards were made without --post-quantum")
+	} else {
+		line("secrecy", "NOT post-quantum, since a card has an RSA recovery key")
 	}
 	if c.Curve != "" {
 		line("curve", "the ledger is signed with %s, which is faster and weaker than %s", c.Curve, defaultCurve)
@@ -170,7 +175,7 @@ func describeConstitution(digest string) string {
 
 func codeWarnings(code *founding.Code) (list []string) {
 	if code.Platform == platform.Virtual {
-		list = append(list, "the virtual platform protects nothing: each operator can read and change everything, also what is sealed; for production the founder names --platform and --measurement")
+		list = append(list, "the virtual platform protects nothing: each operator can read and change everything, also what is sealed")
 	}
 	if len(code.Flaws) > 0 {
 		list = append(list, "weaker evidence is accepted: "+strings.Join(code.Flaws, ", "))

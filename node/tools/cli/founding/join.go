@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"concordat/ledger/base/textfile"
+	"concordat/node/attest/platform"
 	"concordat/node/client/credential"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/govern/founding"
@@ -56,8 +58,8 @@ func JoinCommand(base *cmdutil.App) *cobra.Command {
 			join := app{base}.runJoin
 			if strings.Contains(args[0], "://") {
 				join = app{base}.runJoinURL
-			} else if len(f.allow) > 0 || f.discrepancy != "" {
-				return cmdutil.Usagef("--allow and --accept-discrepancy are for a URL: leave them out")
+			} else if slices.ContainsFunc(f.allow, isNotVirtual) || f.discrepancy != "" {
+				return cmdutil.Usagef("--accept-discrepancy is for a URL, and so is --allow with other words than virtual: leave them out")
 			} else if f.key != (cmdutil.SignerFlags{}) {
 				return cmdutil.Usagef("the folder's profile says how your member signs: leave out --member-cert, --member-key and --signer")
 			}
@@ -72,10 +74,24 @@ func JoinCommand(base *cmdutil.App) *cobra.Command {
 	c.Flags().BoolVar(&f.wait, "wait", false,
 		"wait for the founder's node and for all members, vote for the opening, and exit when the service is open; with a URL, wait until you are admitted")
 	c.Flags().StringSliceVar(&f.allow, "allow", nil,
-		"with a URL: weaker evidence to accept beyond what members listed, as for concordat follow")
+		"virtual, to join a service beyond loopback on that platform, which protects nothing; with a URL also other weak evidence that members have not listed, as for concordat follow")
 	c.Flags().StringVar(&f.discrepancy, "accept-discrepancy", "",
 		"with a URL: go on although the service did what members had not decided, last in this transaction")
 	return c
+}
+
+func isNotVirtual(word string) bool { return !strings.EqualFold(word, string(platform.Virtual)) }
+
+// checkPlatform refuses a virtual service with a node beyond loopback, unless the member names that
+// platform. at is the member's own node, or nil.
+func (f *joinFlags) checkPlatform(code *founding.Code, at *founding.Addresses,
+	others ...string) error {
+	isNamed := slices.ContainsFunc(f.allow, func(word string) bool { return !isNotVirtual(word) })
+	isLocal := founding.IsLoopback(others...) && (at == nil || at.IsLoopback())
+	if code.Platform != platform.Virtual || isNamed || isLocal {
+		return nil
+	}
+	return cmdutil.Refused(errors.New("nothing was joined, since the service runs on the virtual platform, where each operator can read and change everything: add --allow virtual to accept that"))
 }
 
 func (f *joinFlags) readInvitation(file string) (*founding.Invitation, error) {
@@ -142,6 +158,9 @@ func (a app) runJoin(ctx context.Context, f *joinFlags, files credential.Reader,
 	accepted := folder.HasAccepted(inv)
 	at, err := f.nodeAddresses(folder, inv, accepted)
 	if err != nil {
+		return err
+	}
+	if err := f.checkPlatform(&inv.Code, at, inv.Address); err != nil && !accepted {
 		return err
 	}
 	if err := a.showAndAsk(ctx, inv, folder.Card.Name,

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"concordat/ledger/base/escape"
@@ -137,6 +138,12 @@ func (j *lateJoin) attempt(ctx context.Context, address string) error {
 		return err
 	}
 	if err := j.checkPresent(ctx); err != nil {
+		return err
+	}
+	// An organisation that is active has accepted the platform before.
+	id, _ := j.identity() // checkPresent has found it
+	err = j.flags.checkPlatform(&j.Present.Code, j.at, strings.TrimPrefix(address, "https://"))
+	if err != nil && !j.Present.Organisations.ByMember(id.MemberID()).Active {
 		return err
 	}
 	if err := j.rebuild(ctx); err != nil {

@@ -19,9 +19,9 @@ func (a app) memberCmd() *cobra.Command {
 		Long: "Writes into the working folder the member's key, its recovery key, its operator's key, a profile, and NAME.card.\n" +
 			"The card has the name and the three public keys, signed by the member. Only the card leaves the folder.\n" +
 			"Keys are never overwritten. For a member's key that exists, name --member-cert with --member-key or --signer.\n\n" +
-			"If all founders use --post-quantum, the ledger stays secret also if RSA and elliptic curves are broken. Such a service\n" +
-			"admits only such cards. CCF can verify its ledger, but not recover it.",
-		Example: "  concordat init member alice --post-quantum\n  concordat init member alice --member-cert alice_cert.pem --signer ./sign-in-vault",
+			"The recovery key is hybrid, so the ledger stays secret also if RSA and elliptic curves are broken. CCF can verify such\n" +
+			"a ledger, but not recover it. For that, or for a vault that knows only RSA, give --post-quantum=false.",
+		Example: "  concordat init member alice\n  concordat init member alice --member-cert alice_cert.pem --signer ./sign-in-vault",
 		Args:    cmdutil.ExactArgs(1, "the member's name"),
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.runMember(c, args[0], &signer, isHybrid)
@@ -31,7 +31,7 @@ func (a app) memberCmd() *cobra.Command {
 	c.Flags().StringVar(&signer.MemberKey, "member-key", "", "its private key")
 	c.Flags().StringVar(&signer.Program, "signer", "",
 		"instead of --member-key: program that signs with a key in a vault, as for `concordat gov`")
-	c.Flags().BoolVar(&isHybrid, "post-quantum", false,
+	c.Flags().BoolVar(&isHybrid, "post-quantum", true,
 		"make a hybrid recovery key (ML-KEM-768 and X25519) in place of an RSA key")
 	return c
 }

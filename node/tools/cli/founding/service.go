@@ -24,7 +24,8 @@ type serviceFlags struct {
 	platform       string
 	constitution   []string
 	builtin, curve string
-	closed         bool
+	closed, isCCF  bool
+	isPostQuantum  bool
 	code           founding.Code
 }
 
@@ -35,14 +36,20 @@ func (a app) serviceCmd(offered native.Builtins) *cobra.Command {
 		Short: "Found a service: write its first node's folder, and the invitation",
 		Long: "Takes the cards of all members, yours too. Each of them will run one node. It writes node/, which has all that your\n" +
 			"node needs and no key of your member, and service.invitation, which you send to the others. The invitation is public:\n" +
-			"it has the cards, the threshold, the code and the rules, signed by you. It starts nothing.",
-		Example: "  concordat init service alice.card bob.card carol.card --threshold 2 --address alice.example.com:8000\n" +
+			"it has the cards, the threshold, the code and the rules, signed by you. It starts nothing.\n\n" +
+			"The service is closed to strangers, post-quantum, and speaks only TLS 1.3. With --ccf it behaves as CCF does.",
+		Example: "  concordat init service alice.card bob.card carol.card --threshold 2 --address 127.0.0.1:8000\n" +
 			"  concordat init service *.card --address alice.example.com:8000 --platform SGX --measurement 5fee…",
 		Args: cmdutil.AtLeastOne("the cards of all members"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if !c.Flags().Changed("threshold") {
 				f.threshold = len(args)/2 + 1
 			}
+			if f.isCCF && f.closed && c.Flags().Changed("closed") {
+				return cmdutil.Usagef("--ccf and --closed exclude each other")
+			}
+			f.closed = f.closed && !f.isCCF
+			f.isPostQuantum = f.isPostQuantum && (!f.isCCF || c.Flags().Changed("post-quantum"))
 			if _, err := offered.Find(f.builtin); f.builtin != "" && err != nil {
 				return cmdutil.Usagef("--builtin %s: %v", f.builtin, err)
 			}
@@ -55,8 +62,13 @@ func (a app) serviceCmd(offered native.Builtins) *cobra.Command {
 		"how many members' shares open the private ledger (default: more than half)")
 	flags.StringArrayVar(&f.constitution, "constitution", nil,
 		"your own, which is completed: "+cmdutil.ConstitutionForms+" (default: this program's)")
-	flags.StringVar(&f.platform, "platform", "Virtual", "of all nodes: SNP, AzureSNP, SGX, TDX, or Virtual, which protects nothing")
-	flags.BoolVar(&f.closed, "closed", false, "give ledger files, snapshots, keyring and metrics only to members, followers, operators and voted readers")
+	flags.StringVar(&f.platform, "platform", "",
+		"of all nodes: SNP, AzureSNP, SGX, TDX, or virtual, which protects nothing and is the default only on loopback")
+	flags.BoolVar(&f.closed, "closed", true,
+		"give ledger, metrics and governance only to members, followers, operators and voted readers, and speak only TLS 1.3")
+	flags.BoolVar(&f.isPostQuantum, "post-quantum", true, "refuse cards whose recovery key is not hybrid")
+	flags.BoolVar(&f.isCCF, "ccf", false,
+		"behave as CCF does: open to strangers, with TLS 1.2, RSA cards, and a built-in application that is not confidential")
 	flags.StringVar(&f.curve, "curve", defaultCurve, "of the keys that sign the ledger: secp384r1, or secp256r1, which is faster and has a smaller margin of security")
 	flags.StringVar(&f.builtin, "builtin", "", "open the service with this built-in application: transparency or ledger")
 	flags.StringVar(&f.code.Measurement, "measurement", "", "of the nodes' code, on SEV-SNP, SGX or TDX")
@@ -140,13 +152,28 @@ func readCards(files []string) (cards []founding.Card, err error) {
 	return cards, nil
 }
 
+// checkRecoveryKeys refuses a card that would put the ledger's secret under RSA for all members.
+func (f *serviceFlags) checkRecoveryKeys(cards []founding.Card) error {
+	for _, card := range cards {
+		if f.isPostQuantum && !card.IsHybrid() {
+			return cmdutil.Refused(fmt.Errorf("the card of %s has an RSA recovery key, so a quantum computer could decrypt a copy of the ledger: ask for a new card of `concordat init member`, or give --post-quantum=false", card.Name))
+		}
+	}
+	return nil
+}
+
 func (a app) runService(c *cobra.Command, f *serviceFlags, cardFiles []string) error {
 	at, err := f.Parse()
 	if err != nil {
 		return cmdutil.UsageError(err)
 	}
+	if f.platform == "" && f.code.Measurement == "" && !at.IsLoopback() {
+		return cmdutil.Usagef("other machines can reach this service, so name its platform: --platform SGX, SNP, AzureSNP or TDX; or --platform virtual, where each operator can read and change everything")
+	}
+	f.platform = cmp.Or(f.platform, string(platform.Virtual))
 	charter := founding.Charter{
 		Threshold: f.threshold, Rules: founding.DefaultRules(), Builtin: f.builtin,
+		IsBuiltinConfidential: f.builtin != "" && !f.isCCF, IsLikeCCF: f.isCCF,
 	}
 	if charter.Code, err = f.parseCode(); err != nil {
 		return err
@@ -159,6 +186,9 @@ func (a app) runService(c *cobra.Command, f *serviceFlags, cardFiles []string) e
 		return err
 	}
 	if charter.Cards, err = readCards(cardFiles); err != nil {
+		return err
+	}
+	if err := f.checkRecoveryKeys(charter.Cards); err != nil {
 		return err
 	}
 	text, err := a.readConstitution(f.constitution, charter.Code.Platform)
@@ -183,6 +213,5 @@ func (a app) runService(c *cobra.Command, f *serviceFlags, cardFiles []string) e
 		writeNextCommands(w, &inv.Code, at)
 		fmt.Fprintf(w, "then send %s to the others, and tell them its fingerprint in another way. Each runs:\n"+
 			"  concordat join %[1]s --address HOST:PORT\n", founding.InvitationFile)
-		writeLacks(w, &inv.Charter)
 	})
 }

@@ -11,9 +11,9 @@ import (
 	"concordat/node/tools/govern/review"
 )
 
-// confirmYes shows the serious warnings before a ballot that may count as yes. If `gov diff` cannot
-// show all of the proposal, or cannot verify it, the member must accept that by name.
-func (a app) confirmYes(ctx context.Context, f *memberFlags, id, ballot string) error {
+// confirmYes shows the serious warnings before a ballot that may count as yes, and has the member
+// accept each danger by its name.
+func (a app) confirmYes(ctx context.Context, f *memberFlags, member, id, ballot string) error {
 	if client.ReadBallot(ballot) == client.VoteNo {
 		return nil
 	}
@@ -29,15 +29,7 @@ func (a app) confirmYes(ctx context.Context, f *memberFlags, id, ballot string) 
 			Text: "The proposal could not be read: " + err.Error()}}
 	}
 	review.WriteWarnings(a.Err, warnings)
-	var doubts []string
-	for _, w := range warnings {
-		if review.IsDoubt(w) {
-			doubts = append(doubts, w.Code)
-		}
-	}
-	return a.Accept(ctx, f.memory.Accepted,
-		"You may not have seen all that you sign: `concordat gov show --full` prints all of the text",
-		doubts...)
+	return f.memory.AcceptDangers(ctx, a.App, member, warnings)
 }
 
 // fetchSerious returns the serious warnings about a proposal. A member who would vote without them

@@ -80,10 +80,10 @@ func TestAYesShowsTheSeriousWarnings(t *testing.T) {
 	n := newSignedNode(t)
 	n.propose(harmless)
 	n.preview(object{"warnings": []object{
-		{"code": "DecryptsAlone", "text": "one key"}, {"code": "LeaverCanRead", "text": "as ever"},
+		{"code": "AuthorityEnds", "text": "one key"}, {"code": "LeaverCanRead", "text": "as ever"},
 	}})
 	prepare := []string{"vote", n.id, "--prepare", filepath.Join(t.TempDir(), "vote.request")}
-	const want = "WARNING DecryptsAlone: one key"
+	const want = "WARNING AuthorityEnds: one key"
 	fixture.Equal(t, n.flags[:6].gov(t, prepare...).Errs, want+"\n")
 	got := atTerminal(t, "", slices.Concat([]string{"gov"}, prepare, n.flags[:6])...)
 	warnings, advice, _ := strings.Cut(got.Exits(cmdutil.ExitOK).Errs, "\n\n")

@@ -8,6 +8,7 @@ import (
 	"concordat/js-apps/bundle"
 	"concordat/js-apps/runtime"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/develop/appdefaults"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/recover/backup"
 )
@@ -35,7 +36,7 @@ func DeployCommand(base *cmdutil.App) *cobra.Command {
 				return a.proposePreviousApp(c.Context(), &f)
 			}
 			restore := runtime.Restrict(nil) // for the member's own app, and not the service's
-			b, err := a.DeveloperReader(noBuild).Read(c.Context(), args[0])
+			b, err := a.DeveloperReader(appdefaults.Safe, noBuild).Read(c.Context(), args[0])
 			restore()
 			if err != nil {
 				return err
@@ -48,6 +49,7 @@ func DeployCommand(base *cmdutil.App) *cobra.Command {
 	f.addSignerFlags(c)
 	f.addPrepareFlags(c)
 	f.addProposeFlags(c, a.Env)
+	a.AddCCFFlag(c)
 	c.Flags().BoolVar(&noBuild, "no-build", false, "propose the modules as they are, and run no script")
 	c.Flags().BoolVar(&previous, "previous", false, "propose the previous app again, from the ledger")
 	return cmdutil.AllowIDOutput(c)

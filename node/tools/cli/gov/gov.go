@@ -15,7 +15,6 @@ import (
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/govern/briefing"
-	"concordat/node/tools/govern/review"
 	"concordat/node/tools/shared/commitwait"
 )
 
@@ -127,12 +126,12 @@ func Command(base *cmdutil.App) *cobra.Command {
 	a := app{base}
 	return cmdutil.Group(cobra.Command{
 		Use: "gov", Short: "Govern a service as one of its members",
-		Long: "Members change a service by signed proposals and votes. Nothing here needs a TLS client certificate: the signature counts.\n" +
+		Long: "Members change a service by signed proposals and votes. A closed service also asks for a key of your organisation.\n" +
 			"Commands that change something return once the service has committed it. Exit code 3 means that it has not yet, or is not ready.\n" +
 			"A command whose proposal the constitution rejects exits with 1, unless you voted against it.",
 		Example: "  concordat gov new set_user --cert carol_cert.pem --vote --member-cert alice_cert.pem --member-key alice_privk.pem\n  concordat gov show",
 	},
-		a.activateCmd(), a.followerKeyCmd(), a.reportKeyringCmd(),
+		a.activateCmd(), a.followerKeyCmd(), a.recoveryKeyCmd(), a.reportKeyringCmd(),
 		a.newCmd(), a.draftCmd(), a.proposeCmd(), a.diffCmd(),
 		a.voteCmd(), a.withdrawCmd(), a.admitCmd(), a.expelCmd(), a.recordCmd(), a.upgradeCmd(),
 		a.rotateCmd(), a.switchKeysCmd(), a.discloseCmd(),
@@ -164,8 +163,8 @@ type proposeFlags struct {
 	memberFlags
 	note         cmdutil.NoteFlags
 	vote, dryRun bool
-	// hasSeenWarnings is set by a command that has tried the proposal, and printed them.
-	hasSeenWarnings bool
+	// isConfirmed is set by a command that has tried the proposal, and had its dangers accepted.
+	isConfirmed bool
 }
 
 // addProposeFlags declares the flags of commands that submit proposals.
@@ -238,11 +237,13 @@ func (a app) submitProposal(ctx context.Context, f *proposeFlags, name string, t
 		if !f.vote {
 			yes = ""
 		}
-		p, err := cmdutil.Propose(ctx, service, m, text, yes, func(id string) {
-			if !f.hasSeenWarnings {
-				review.WriteSerious(ctx, a.Err, service, id)
+		if !f.isConfirmed {
+			draft := cmdutil.Draft{Text: text, HasVote: f.vote, Memory: &f.memory}
+			if err := a.ConfirmDraft(ctx, service, m, draft); err != nil {
+				return nil, explainProposalError(err, name, text)
 			}
-		})
+		}
+		p, err := cmdutil.Propose(ctx, service, m, text, yes)
 		return p, explainProposalError(err, name, text)
 	})
 }
@@ -259,10 +260,10 @@ func (a app) voteCmd() *cobra.Command {
 		Use:   "vote PROPOSAL_ID",
 		Short: "Vote on an open proposal",
 		Long: "Votes for the proposal, or against it with --no. --ballot submits a script of your own, which exports vote(proposal, proposerId).\n" +
-			"Look first: `concordat gov diff PROPOSAL_ID` shows what the proposal would do. A vote repeats its serious warnings on\n" +
-			"standard error. If `gov diff` cannot show all of it, or cannot verify it, nothing but a no is signed until you accept that\n" +
-			"warning by its name: at the question, or with --accept. A vote with a short id asks too, or needs --yes, since another\n" +
-			"proposal may have had the same first digits.",
+			"Look first: `concordat gov diff PROPOSAL_ID` shows what the proposal would do. If it lets more parties read or\n" +
+			"loses data, or cannot be shown and verified whole, nothing but a no is signed until you accept that danger by its name:\n" +
+			"at the question, or with --accept. A vote with a short id asks too, or needs --yes, since another proposal may have had\n" +
+			"the same first digits.",
 		Example: "  concordat gov vote 2f1a… --member-cert bob_cert.pem --member-key bob_privk.pem\n" +
 			"  concordat gov vote 2f1a… --prepare vote.request --member-cert bob_cert.pem > to_sign.json",
 		Args:              f.unlessFinished(cmdutil.ExactArgs(1, "the proposal's id")),
@@ -311,7 +312,12 @@ func (a app) runVote(ctx context.Context, f *voteFlags, args []string) error {
 		return err
 	}
 	if f.prepare != "" {
-		if _, err := f.readMemberCert(); err != nil { // before the member is asked anything
+		cert, err := f.readMemberCert() // before the member is asked anything
+		if err != nil {
+			return err
+		}
+		member, err := client.MemberIDOf(cert)
+		if err != nil {
 			return err
 		}
 		f.ifConnected(func(service *client.Client) {
@@ -319,7 +325,7 @@ func (a app) runVote(ctx context.Context, f *voteFlags, args []string) error {
 			err = a.checkVoted(ctx, &f.memberFlags, service, id, text)
 		})
 		if err == nil {
-			err = a.confirmYes(ctx, &f.memberFlags, id, text)
+			err = a.confirmYes(ctx, &f.memberFlags, member, id, text)
 		}
 		if err != nil {
 			return err
@@ -332,7 +338,7 @@ func (a app) runVote(ctx context.Context, f *voteFlags, args []string) error {
 		if err := a.checkVoted(ctx, &f.memberFlags, service, id, text); err != nil {
 			return nil, err
 		}
-		if err := a.confirmYes(ctx, &f.memberFlags, id, text); err != nil {
+		if err := a.confirmYes(ctx, &f.memberFlags, m.ID, id, text); err != nil {
 			return nil, err
 		}
 		text, err := f.memory.GuardBallot(ctx, a.App, service, m.ID, m, text)

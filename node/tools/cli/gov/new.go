@@ -17,6 +17,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/base/jsondoc"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/develop/appdefaults"
 )
 
 // actionBuilder is `concordat gov new`. All its commands share the flags of the member who signs.
@@ -113,6 +114,9 @@ func (m *actionBuilder) actionCmd(spec *action.Action) *cobra.Command {
 		m.registerCompletion(c, f)
 	}
 	m.rule.addFlags(c, spec)
+	if spec.Name == "set_js_app" || appdefaults.SwitchesBuiltinOn(spec.Name) {
+		m.AddCCFFlag(c)
+	}
 	c.Example = example
 	if spec.Drops {
 		c.Long = spec.About + ".\nAll other open proposals are dropped when this one is accepted."
@@ -228,6 +232,9 @@ func (m *actionBuilder) buildAction(ctx context.Context, spec *action.Action,
 	}
 	if err := m.completeIdentities(ctx, spec, draft); err != nil {
 		return nil, err
+	}
+	if !m.IsForCCF {
+		appdefaults.ApplyToAction(spec.Name, draft.Args)
 	}
 	args, err := jsondoc.MarshalInOrder(draft.Args)
 	if err != nil {

@@ -167,14 +167,14 @@ func TestNewSubmits(t *testing.T) {
 		real.ServeHTTP(w, r)
 	}))
 	flags.gov(t, "new", "trigger_snapshot", "--vote").Exits(cmdutil.ExitOK).Prints("p1 Accepted")
-	if len(signed) != 2 || signed[0] != `{"actions":[{"name":"trigger_snapshot"}]}` ||
-		!strings.HasSuffix(asked[1], ":submit") {
+	if len(signed) != 3 || signed[1] != `{"actions":[{"name":"trigger_snapshot"}]}` ||
+		!strings.HasSuffix(asked[0], ":preview") || !strings.HasSuffix(asked[2], ":submit") {
 		t.Errorf("%+v %+v", signed, asked)
 	}
 	request := filepath.Join(t.TempDir(), "request")
 	got := runCLI(t, "gov", "new", "trigger_snapshot", "--prepare", request, "--member-cert",
 		flags[5]).Exits(cmdutil.ExitOK).Prints(`"value"`)
-	fixture.Equal(t, len(signed), 2, "for a vault", got)
+	fixture.Equal(t, len(signed), 3, "for a vault", got)
 }
 
 // TestNewAppendsActions: a file gets one action after the other, and keeps what else it has.

@@ -74,6 +74,8 @@ func (e *eventCommand) validateFlags(c *cobra.Command) error {
 
 const thresholdUsage = "the number of shares that a recovery needs afterwards (default: more than half if it is that now, and else as it is)"
 
+const keepAuthorityUsage = "keep the certificate authority, and so the clients' ca_cert.pem, even if the leaver alone could have its key"
+
 func (a app) admitCmd() *cobra.Command {
 	e := &eventCommand{app: a}
 	c := &cobra.Command{
@@ -89,6 +91,7 @@ func (a app) admitCmd() *cobra.Command {
 	c.Flags().StringVar(&e.terms.Replaces, "replaces", "",
 		"the organisation whose lost or stolen keys this card replaces")
 	c.Flags().IntVar(&e.terms.Threshold, "threshold", 0, thresholdUsage)
+	c.Flags().BoolVar(&e.terms.KeepsAuthority, "keep-authority", false, keepAuthorityUsage)
 	c.Flags().BoolVar(&e.terms.NoNode, "no-node", false,
 		"it votes and holds a share, and runs no node")
 	c.Flags().StringVar(&e.terms.AllowRevoked, "allow-revoked", "",
@@ -139,13 +142,15 @@ func (a app) expelCmd() *cobra.Command {
 		Short: "Propose to remove an organisation with its operator and nodes",
 		Long: "One proposal ends the organisation's vote, recovery share, operator, nodes and seats. The others get a new ledger secret and\n" +
 			"new shares, and all other open proposals are dropped. Exit code 4 means that nothing was proposed, as when too few nodes\n" +
-			"would answer, or too few members hold a share.\n\n" +
+			"would answer, or too few members hold a share. If the leaver alone could have the key of the certificate authority,\n" +
+			"as on the virtual platform or with a threshold of 1, the proposal also replaces that authority.\n\n" +
 			"The command reads the ledger for the readers, grants, users and issuers that the organisation has proposed. Those with\n" +
 			"its name or its key end too. The others stay, and the command and the proposal's reason list them.",
 		Example: "  concordat gov expel carol --vote",
 		Args:    cmdutil.ExactArgs(1, "the organisation's name"),
 	}
 	c.Flags().IntVar(&e.terms.Threshold, "threshold", 0, thresholdUsage)
+	c.Flags().BoolVar(&e.terms.KeepsAuthority, "keep-authority", false, keepAuthorityUsage)
 	c.Flags().BoolVar(&e.legacy.EndsAll, "end-all", false,
 		"also end the readers, grants, users and issuers that it proposed for others")
 	c.Flags().DurationVar(&e.legacy.SearchTime, "search-time", consortium.DefaultSearchTime,
@@ -154,7 +159,7 @@ func (a app) expelCmd() *cobra.Command {
 }
 
 func (e *eventCommand) expel(ctx context.Context, service *client.Client, args []string) error {
-	text, legacy, err := consortium.Expel(ctx, service, args[0], e.terms.Threshold, e.legacy)
+	text, legacy, err := consortium.Expel(ctx, service, args[0], e.terms, e.legacy)
 	if err != nil {
 		return err
 	}
@@ -302,10 +307,14 @@ func (e *eventCommand) tryProposal(ctx context.Context, text []byte) error {
 			fmt.Fprintln(e.Err, escape.Line(effect.Text))
 		}
 	}
-	review.RankWarnings(ctx, service, text, p.Warnings)
+	if _, err := review.CompletePreview(ctx, service, text, p); err != nil {
+		return err
+	}
 	review.WriteWarnings(e.Err, p.Warnings)
-	e.flags.hasSeenWarnings = true
-	return nil
+	if e.flags.isConfirmed = true; !e.flags.vote && !cmdutil.IsAcceptedAtOnce(p) {
+		return nil
+	}
+	return e.AcceptDangers(ctx, e.flags.memory.Accepted, p.Warnings)
 }
 
 // checkWarnings refuses a proposal that would stop the service, or whose card names a key in use

@@ -36,8 +36,8 @@ func (a app) rotateCmd() *cobra.Command {
 		Args:    cmdutil.ExactArgs(0, "no arguments"),
 	}
 	c.Flags().StringVar(&e.newKeys, "new-keys", founding.NextKeysDir, newKeysUsage)
-	c.Flags().BoolVar(&e.isHybrid, "post-quantum", false,
-		"make a hybrid recovery key; without this flag the new key is of the same kind as the present one")
+	c.Flags().BoolVar(&e.isHybrid, "post-quantum", true,
+		"make a hybrid recovery key; with false the new key is of the same kind as the present one")
 	return e.complete(c, e.rotate)
 }
 
@@ -51,7 +51,7 @@ func (e *eventCommand) rotate(ctx context.Context, service *client.Client, _ []s
 		return err
 	}
 	if (e.isHybrid || own.Card.IsHybrid()) && !next.Card.IsHybrid() {
-		return cmdutil.Usagef("the recovery key in %s is not hybrid: move that folder away, or make its keys with `concordat init member --post-quantum`", e.newKeys)
+		return cmdutil.Usagef("the recovery key in %s is not hybrid: move that folder away, or give --post-quantum=false to keep an RSA key", e.newKeys)
 	}
 	text, err := consortium.Rotate(ctx, service, own.Card.MemberID(), next.Card)
 	if err != nil {
@@ -104,7 +104,7 @@ func (a app) switchKeysCmd() *cobra.Command {
 			"The old ones go to a folder keys-before-ID. Repeat it if it was interrupted. Exit code 3 means that members have not accepted the keys yet.",
 		Example: "  concordat gov switch-keys --wait",
 		Args:    cmdutil.ExactArgs(0, "no arguments"),
-		RunE:    func(c *cobra.Command, _ []string) error { return s.run(c.Context()) },
+		RunE:    func(c *cobra.Command, _ []string) error { return s.run(c) },
 	}
 	s.service.AddFlags(c, a.Env)
 	s.wait.AddFlags(c, "members have accepted the new keys")
@@ -114,7 +114,7 @@ func (a app) switchKeysCmd() *cobra.Command {
 	return c
 }
 
-func (s *switchCommand) run(ctx context.Context) error {
+func (s *switchCommand) run(c *cobra.Command) error {
 	own, err := founding.OpenFolder(".", s.ProfileStore())
 	if err != nil {
 		return err
@@ -132,7 +132,8 @@ func (s *switchCommand) run(ctx context.Context) error {
 			return err
 		}
 	}
-	if !s.unchecked {
+	if !s.unchecked { // the old keys end with the vote
+		ctx := s.WithReaderKeys(c, func() *profile.Profile { return next.Profile })
 		if err := s.acknowledge(ctx, own, next); err != nil {
 			return err
 		}
@@ -176,7 +177,7 @@ func (s *switchCommand) acknowledge(ctx context.Context, own, next *founding.Fol
 	defer service.Close()
 	return s.wait.Poll(ctx, func(ctx context.Context) error {
 		members, err := service.Members(ctx)
-		if err != nil {
+		if err != nil && !client.IsRefusedAsStranger(err) {
 			return err
 		}
 		present := founding.Present{Organisations: roster.FromLists(members, nil)}

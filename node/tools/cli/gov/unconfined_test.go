@@ -27,7 +27,7 @@ func TestAnUnconfinedProgramVotesWithoutRunningTheProposal(t *testing.T) {
 		n.propose(encodeProposal(t, action))
 		vote := func() (got fixture.CommandResult, signed bool) {
 			n.asked = nil
-			got = n.flags.gov(t, "vote", n.id, "--accept", "PreviewDiffers")
+			got = n.flags.gov(t, "vote", n.id, "--accept", "PreviewDiffers,WeakApp")
 			return got, slices.ContainsFunc(n.asked,
 				func(request string) bool { return strings.HasSuffix(request, ":submit") })
 		}

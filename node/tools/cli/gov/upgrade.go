@@ -21,7 +21,8 @@ func (a app) upgradeCmd() *cobra.Command {
 		Short: "Propose that all nodes move to new code",
 		Long: "One proposal lists the new code, updates the constitution, and lets each seat take the new code. The new code is the one\n" +
 			"named, that of the upgrade under way, or this program. When the last seat has moved, a trial begins, in which operators\n" +
-			"can go back. Then the service drops the old code. After a security fix, end the trial at once with --end-trial.\n" +
+			"can go back. Then the service drops the old code. A release with a known security flaw gets no trial.\n" +
+			"The same proposal closes a service of 0.7.0 to strangers, unless you give --ccf.\n" +
 			"Name the old code to give an upgrade up. Without --vote, --dry-run or a member's flags, it prints the proposal.\n" +
 			"If the upgrade needs a further vote, run it again. Exit code 3 means that the next step is no vote,\n" +
 			"and 4 that the program or a running node is too old.",

@@ -40,7 +40,7 @@ func Command(base *cmdutil.App) *cobra.Command {
 	return cmdutil.Group(cobra.Command{
 		Use: "kubernetes", Short: "Run your organisation's node, follower and backup in a cluster",
 		Long:    "For the steps, see " + docref.Cite("KUBERNETES.md") + ".",
-		Example: "  concordat kubernetes export --namespace ledger",
+		Example: "  concordat kubernetes export --namespace ledger --follower-address 127.0.0.1:8600",
 	}, a.exportCmd(), a.prepareCmd())
 }
 
@@ -57,6 +57,7 @@ const siteFile = "site.yaml"
 type exportFlags struct {
 	release           pods.Release
 	addNames, recover bool
+	hasNoLink         bool
 	followerAddress   cmdutil.LinkAddress
 }
 
@@ -70,7 +71,7 @@ func (a app) exportCmd() *cobra.Command {
 			"It moves node/ into kubernetes/, and from then on `up` and `follow` refuse to run here. You vote for the opening with\n" +
 			"`concordat join INVITATION --wait`, which also tells the founder's pod, once, to found the service.\n\n" +
 			"Repeat it after the opening, and whenever `concordat status` says so. It remembers the release's names.",
-		Example: "  concordat kubernetes export --namespace ledger\n  concordat kubernetes export --recover",
+		Example: "  concordat kubernetes export --namespace ledger --follower-address 127.0.0.1:8600\n  concordat kubernetes export --recover",
 		Args:    cmdutil.ExactArgs(0, "no arguments"),
 		RunE:    func(c *cobra.Command, _ []string) error { return a.runExport(c.Context(), &f) },
 	}
@@ -84,6 +85,8 @@ func (a app) exportCmd() *cobra.Command {
 		"have the node's next pod recover the service from the scheduled backup, once")
 	flags.Var(&f.followerAddress, "follower-address",
 		"HOST:PORT at which your commands reach the follower's pod, such as 127.0.0.1:8600 with kubectl port-forward")
+	flags.BoolVar(&f.hasNoLink, "no-follower-address", false,
+		"let your commands not reach the follower, so that they check no recovery against it")
 	return c
 }
 
@@ -175,6 +178,10 @@ func (f *exportFlags) checkFolder(folder *founding.Folder) (*config.Node, error)
 	inPods := []platform.Kind{platform.Virtual, platform.SGX, platform.SNP}
 	if !slices.Contains(inPods, platform.Kind(c.Attestation.Platform)) {
 		return nil, cmdutil.Usagef("a pod runs a node whose attestation.platform is Virtual, SGX or SNP: for this one see `concordat image disk`")
+	}
+	if f.followerAddress == "" && !f.hasNoLink && !memdir.IsRemote(folder.FollowerDir()) &&
+		!founding.IsExported(".") {
+		return nil, cmdutil.Usagef("say where this machine will reach your follower, against which your commands check a recovery: --follower-address 127.0.0.1:8600 with kubectl port-forward; or --no-follower-address to check none")
 	}
 	if supervise.IsRunning(".", c) || follow.IsRunning(folder.Profile.Memory) {
 		return nil, cmdutil.Refused(errors.New("the node or the follower of this folder runs, and a member must have only one of each: stop them first"))

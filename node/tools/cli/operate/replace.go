@@ -18,7 +18,6 @@ import (
 	"concordat/node/client"
 	"concordat/node/cluster/join"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/govern/review"
 	"concordat/node/tools/shared/commitwait"
 )
 
@@ -239,8 +238,11 @@ func (f *proposerFlags) proposeAndVote(ctx context.Context, a *cmdutil.App, serv
 	if err != nil {
 		return nil, err
 	}
-	p, err := cmdutil.Propose(ctx, service, m, text, yes,
-		func(id string) { review.WriteSerious(ctx, a.Err, service, id) })
+	draft := cmdutil.Draft{Text: text, HasVote: true, Memory: &f.memory}
+	if err := a.ConfirmDraft(ctx, service, m, draft); err != nil {
+		return nil, err
+	}
+	p, err := cmdutil.Propose(ctx, service, m, text, yes)
 	if err != nil {
 		return nil, err
 	}

@@ -154,7 +154,7 @@ func writeSummary(w io.Writer, s *health.Summary) {
 		{"Certificates:", s.Certificates}, {"You:", s.You}, {"Fingerprint:", s.Fingerprint},
 		{"Time:", s.Time}, {"Jobs:", s.Jobs}, {"Firmware:", s.Firmware}, {"Keyring:", s.Keyring},
 		{"Storage:", s.Storage}, {"Recovered:", s.Recovered}, {"Engine:", s.Engine},
-		{"Strangers:", s.Strangers}, {"Post-quantum:", s.PostQuantum},
+		{"Post-quantum:", s.PostQuantum},
 	}) {
 		if row[1] != "" {
 			fmt.Fprintf(w, "%-13s %s\n", row[0], row[1])

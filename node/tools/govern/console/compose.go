@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"concordat/governance/action"
+	"concordat/node/tools/develop/appdefaults"
 	"concordat/node/tools/develop/appfolder"
 	"concordat/node/tools/govern/briefing"
 )
@@ -82,6 +83,7 @@ func (f *actionForm) parseArgs(ctx context.Context, warn func(...string)) (map[s
 		}
 		args[name] = value
 	}
+	appdefaults.ApplyToAction(f.Name, args)
 	text, err := json.Marshal(args)
 	if err != nil {
 		return nil, err

@@ -55,6 +55,7 @@ type Console struct {
 	origins      atomic.Pointer[nodeOrigins]
 	// pendingRequest is the newest request whose signature a person brings.
 	pendingRequest atomic.Pointer[signatureRequired]
+	triedDraft     atomic.Pointer[triedDraft]
 }
 
 // Calls returns the table for package webui.

@@ -253,3 +253,25 @@ func TestAFormWithoutFields(t *testing.T) {
 	fixture.Check(t, callConsole(t, &Console{}, "compose", `{"actions":[{"name":"trigger_snapshot"}]}`, &made))
 	fixture.Equal(t, made.Text, `{"actions":[{"name":"trigger_snapshot","args":null}]}`)
 }
+
+func TestADangerIsAcceptedByItsName(t *testing.T) {
+	s, c := newFakeService(t)
+	var said string
+	c.Member, c.ConfirmSigning = member(t), func(_ context.Context, what string) error {
+		said = what
+		return nil
+	}
+	s.texts["proposals/p/preview"] = `{"transactionId":"2.7","valid":true,"applies":true,
+		"warnings":[{"code":"DecryptsAlone","text":"one key","rank":"note"}]}`
+	vote := func(more string) error {
+		return callConsole(t, c, "vote", strings.Replace(voteFor(proposal), "}", more+"}", 1), new(any))
+	}
+	for _, accepted := range []string{"", `,"accepted":["yes"]`, `,"accepted":["decryptsalone"]`} {
+		fixture.Fails(t, vote(accepted), "to go on, type DecryptsAlone")
+	}
+	fixture.Equal(t, len(s.signed), 0)
+	fixture.Check(t, vote(`,"accepted":["DecryptsAlone"]`))
+	fixture.Contains(t, said, "accepting DecryptsAlone")
+	fixture.Check(t, callConsole(t, c, "vote", strings.Replace(voteFor(proposal), "true", "false", 1), new(any)))
+	fixture.Equal(t, len(s.signed), 2)
+}

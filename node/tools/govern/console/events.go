@@ -154,7 +154,8 @@ const searchTime = 5 * time.Second
 func (c *Console) buildExpulsion(ctx context.Context,
 	values map[string]string) ([]byte, []string, error) {
 	text, legacy, err := consortium.Expel(ctx, c.Service, values["organisation"],
-		thresholdOf(values), consortium.LegacyTerms{SearchTime: searchTime})
+		consortium.Terms{Threshold: thresholdOf(values)},
+		consortium.LegacyTerms{SearchTime: searchTime})
 	if err != nil {
 		return nil, nil, err
 	}

@@ -7,7 +7,6 @@ import (
 
 	"concordat/governance/action"
 	"concordat/governance/tables"
-	"concordat/js-apps/bundle"
 	"concordat/ledger/base/diff"
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
@@ -21,9 +20,11 @@ type voteCaveats struct {
 	Incomplete string `json:"incomplete"`
 	// Unverified says why the page may differ from what the proposer signed.
 	Unverified string `json:"unverified"`
+	// Dangers are the codes of the other warnings that the member must accept by name.
+	Dangers []string `json:"dangers"`
 }
 
-// String returns all of them, "" for none.
+// String returns those about the page, "" for none.
 func (d *voteCaveats) String() string { return joinSentences(d.Incomplete, d.Unverified) }
 
 func joinSentences(a, b string) string { return strings.TrimSpace(a + " " + b) }
@@ -41,6 +42,7 @@ func (d *voteCaveats) extractFromPreview(p *client.Preview) {
 		}
 		return true
 	})
+	d.Dangers = review.Dangers(p.Warnings)
 }
 
 // rowTitles says what a row is, for the tables that people read. All others go by their names.
@@ -137,6 +139,13 @@ type draftPreview struct {
 	Constitution *constitutionView `json:"constitution"`
 }
 
+// triedDraft is the newest draft with a preview. It has dangers only if it would pass without a
+// ballot, so that the signature of the proposal decides.
+type triedDraft struct {
+	digest  string
+	dangers []string
+}
+
 // reviewPreview completes a node's preview from the text of the proposal.
 func (c *Console) reviewPreview(ctx context.Context, text []byte,
 	p *client.Preview) (*draftPreview, error) {
@@ -144,16 +153,15 @@ func (c *Console) reviewPreview(ctx context.Context, text []byte,
 	if err != nil {
 		return nil, err
 	}
-	if app := review.ParseCode(text).App; app != nil {
-		for _, warning := range bundle.CheckProperties(app.Metadata.Append(nil)) {
-			p.Warnings = append(p.Warnings, client.Warning{Code: "UnknownProperty", Text: warning})
-		}
-	}
-	review.SortWarnings(p.Warnings)
 	t := &draftPreview{
 		Preview: p, Diffs: extractDiffs(p), Constitution: newConstitutionView(verdict),
 	}
 	t.extractFromPreview(p)
+	tried := &triedDraft{digest: hexDigest(text)}
+	if p.Resolution != nil && p.Resolution.Now.State == string(tables.Accepted) {
+		tried.dangers = t.Dangers
+	}
+	c.triedDraft.Store(tried)
 	return t, nil
 }
 

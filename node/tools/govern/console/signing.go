@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"concordat/governance/action"
@@ -101,6 +103,8 @@ func (c *Console) describeProposal(ctx context.Context, text []byte) string {
 // proposalDraft is the text of a proposal that is not submitted.
 type proposalDraft struct {
 	Text string `json:"text"`
+	// Accepted is as in a voteRequest.
+	Accepted []string `json:"accepted"`
 }
 
 func (c *Console) previewDraft(ctx context.Context, d proposalDraft) (*draftPreview, error) {
@@ -122,7 +126,14 @@ func (c *Console) submitProposal(ctx context.Context, d proposalDraft) (*submitR
 	if _, err := review.CheckProposal(ctx, c.Service, text); err != nil {
 		return nil, fmt.Errorf("nothing was signed: %w", err)
 	}
-	description := "propose " + c.describeProposal(ctx, text)
+	var accepting string
+	if tried := c.triedDraft.Load(); tried != nil && tried.digest == hexDigest(text) {
+		var err error
+		if accepting, err = checkAccepted(tried.dangers, d.Accepted); err != nil {
+			return nil, err
+		}
+	}
+	description := "propose " + c.describeProposal(ctx, text) + accepting
 	r, err := c.submitGuarded(ctx, description, "", func(string) (*client.Proposal, error) {
 		return c.Service.Propose(ctx, c.Member, text)
 	})
@@ -160,6 +171,8 @@ type voteRequest struct {
 	Yes    bool   `json:"yes"`
 	// Anyway: the member was asked about the caveats of the page, and still votes yes.
 	Anyway bool `json:"anyway"`
+	// Accepted are the names of dangers, as the member has typed them.
+	Accepted []string `json:"accepted"`
 }
 
 var errTextMismatch = errors.New("the service shows another text for this proposal than this page did: nothing was signed. Ask other members and the operators")
@@ -189,23 +202,37 @@ func (c *Console) submitVote(ctx context.Context, v voteRequest) (*submitResult,
 	})
 }
 
-// checkCaveats refuses a yes for a proposal with caveats, unless the member was asked. It then
-// returns the caveats for the terminal.
-func (c *Console) checkCaveats(ctx context.Context, v voteRequest) (string, error) {
+// checkCaveats refuses a yes for a proposal with caveats, unless the member was asked, and for one
+// with a danger that the member has not accepted. It returns both for the terminal.
+func (c *Console) checkCaveats(ctx context.Context, v voteRequest) (despite string, err error) {
 	d, err := c.fetchProposal(ctx, v.proposalRef)
 	if err != nil {
 		return "", err
 	}
-	switch caveats := d.voteCaveats.String(); {
+	caveats := d.voteCaveats.String()
+	switch {
 	case d.Digest != v.Digest:
 		return "", errTextMismatch
-	case caveats == "":
-		return "", nil
-	case !v.Anyway:
+	case caveats != "" && !v.Anyway:
 		return "", fmt.Errorf("nothing was signed, since you may not have seen all: %s Open the proposal again", caveats)
-	default:
-		return ", despite this: " + caveats, nil
+	case caveats != "":
+		despite = ", despite this: " + caveats
 	}
+	accepting, err := checkAccepted(d.Dangers, v.Accepted)
+	return accepting + despite, err
+}
+
+// checkAccepted refuses dangers that the member has not named. It returns them for the terminal.
+func checkAccepted(dangers, accepted []string) (string, error) {
+	for _, name := range dangers {
+		if !slices.Contains(accepted, name) {
+			return "", fmt.Errorf("nothing was signed, since the proposal may let more parties read, or lose data: to go on, type %s", strings.Join(dangers, " "))
+		}
+	}
+	if len(dangers) == 0 {
+		return "", nil
+	}
+	return ", accepting " + strings.Join(dangers, " and "), nil
 }
 
 func (c *Console) withdrawProposal(ctx context.Context, ref proposalRef) (*submitResult, error) {

@@ -3,6 +3,7 @@
 package consortium
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/keys"
 	"concordat/node/client"
+	"concordat/node/nodeapi"
 	"concordat/node/tools/govern/constitutions"
 	"concordat/node/tools/govern/founding"
 	"concordat/node/tools/govern/roster"
@@ -77,7 +79,7 @@ func FetchThreshold(ctx context.Context, c *client.Client) (int, error) {
 
 const apiVersion = "?api-version=2024-07-01"
 
-// Terms are those of an admission. Each may be left out.
+// Terms are those of an admission or an expulsion. Each may be left out.
 type Terms struct {
 	// Replaces names the organisation whose keys end.
 	Replaces string
@@ -86,6 +88,8 @@ type Terms struct {
 	NoNode    bool
 	// AllowRevoked names the former member whose revoked keys the card may have.
 	AllowRevoked string
+	// KeepsAuthority keeps the certificate authority also if a leaver alone could have its key.
+	KeepsAuthority bool
 }
 
 // Admit returns the proposal that admits the organisation of a verified card.
@@ -101,7 +105,12 @@ func Admit(ctx context.Context, c *client.Client, card *founding.Card, t Terms) 
 	if t.AllowRevoked == "" && slices.Contains(fetchUnrecorded(ctx, c, s.list), card.MemberID()) {
 		return nil, refuse("this is the card of a former member, whose keys are revoked: ask for a new one. To let them in all the same, upgrade the service, pass `concordat gov record --former`, and add --allow-revoked")
 	}
-	return s.admit(card.Identity, t)
+	steps, err := s.admit(card.Identity, t)
+	if err != nil {
+		return nil, err
+	}
+	renewal, err := s.renewAuthority(ctx, c, t.Replaces, t)
+	return Proposal(append(steps, renewal...)...), err
 }
 
 // Rotate returns the proposal by which a member gives its organisation the keys of a verified card.
@@ -130,23 +139,27 @@ func cardArgs(card founding.Identity) map[string]any {
 }
 
 // Expel returns the proposal that expels an organisation, and what becomes of the access that it
-// has arranged. The threshold is as in Terms.
-func Expel(ctx context.Context, c *client.Client, name string, threshold int,
+// has arranged.
+func Expel(ctx context.Context, c *client.Client, name string, terms Terms,
 	t LegacyTerms) ([]byte, *Legacy, error) {
 	s, err := fetchState(ctx, c, action.Expulsion)
 	if err != nil {
 		return nil, nil, err
 	}
-	steps, err := s.expel(name, threshold)
+	steps, err := s.expel(name, terms.Threshold)
+	if err != nil {
+		return nil, nil, err
+	}
+	renewal, err := s.renewAuthority(ctx, c, name, terms)
 	if err != nil {
 		return nil, nil, err
 	}
 	leaver, _ := s.findLeaver(name) // expel has found it
 	legacy := s.findLegacy(ctx, c, leaver, t)
-	return Proposal(slices.Concat(steps, legacy.steps())...), legacy, nil
+	return Proposal(slices.Concat(steps, renewal, legacy.steps())...), legacy, nil
 }
 
-func (s *state) admit(card founding.Identity, t Terms) ([]byte, error) {
+func (s *state) admit(card founding.Identity, t Terms) ([]Step, error) {
 	if err := s.checkKeysAreNew(card); err != nil {
 		return nil, err
 	}
@@ -173,7 +186,33 @@ func (s *state) admit(card founding.Identity, t Terms) ([]byte, error) {
 		steps = slices.Insert(steps, 0,
 			Step{action.AllowRevoked, map[string]any{"organisation": t.AllowRevoked}})
 	}
-	return Proposal(steps...), nil
+	return steps, nil
+}
+
+// renewAuthority returns the step that replaces the certificate authority, if a leaver could have
+// read its key without the others: with its own share, or in a virtual node. The name may be "".
+func (s *state) renewAuthority(ctx context.Context, c *client.Client, leaver string,
+	t Terms) ([]Step, error) {
+	if leaver == "" || t.KeepsAuthority {
+		return nil, nil
+	}
+	var network nodeapi.Network
+	if err := c.GetJSON(ctx, nodeapi.NetworkPath, &network); err != nil || network.Authority == "" {
+		return nil, err
+	}
+	i, errMember := s.findMember(leaver)
+	nodes, errNodes := c.Nodes(ctx)
+	if err := cmp.Or(errMember, errNodes); err != nil {
+		return nil, err
+	}
+	isVirtual := func(e *client.Evidence) bool { return e.Format == string(tables.QuoteVirtual) }
+	hasOperator := s.list[i].OperatorID != "" || !s.list[i].Recorded
+	switch role := tables.RecoveryRole(s.members[i].Role); {
+	case role == tables.Owner, role == tables.Participant && s.threshold == 1,
+		hasOperator && slices.ContainsFunc(nodes, isVirtual):
+		return []Step{{"set_certificate_authority", map[string]any{}}}, nil
+	}
+	return nil, nil
 }
 
 func (s *state) expel(name string, threshold int) ([]Step, error) {

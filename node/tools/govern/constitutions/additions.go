@@ -31,6 +31,7 @@ var addOnActions = map[string][]string{
 	"erasure.js":       {"set_erasure", "accept_keyring_loss"},
 	"postquantum.js":   {"set_post_quantum"},
 	"readers.js":       {"set_closed_service", "remove_closed_service", "set_reader", "remove_reader"},
+	"recoverykey.js":   {"set_hybrid_recovery_key"},
 	"virtual.js": {
 		VirtualAction, "remove_virtual_host_data",
 		"add_virtual_measurement", "remove_virtual_measurement",

@@ -33,6 +33,10 @@ type Charter struct {
 	Cards        []Card `json:"cards"`
 	// Builtin names the built-in application that the service opens with, "" for none.
 	Builtin string `json:"builtin,omitempty"`
+	// IsBuiltinConfidential gives that application the setting confidential.
+	IsBuiltinConfidential bool `json:"builtin_confidential,omitempty"`
+	// IsLikeCCF: the founder has asked for CCF's behaviour, so the service is not closed.
+	IsLikeCCF bool `json:"ccf,omitempty"`
 	// Curve is that of the keys of the service and its nodes: CurveP256, or "" for P-384.
 	Curve string `json:"curve,omitempty"`
 }
@@ -51,7 +55,8 @@ type Rules struct {
 	AuthorityDays   int `json:"authority_days"`
 	// FollowerKeys: members name keys for their followers, so that their own can stay offline.
 	FollowerKeys bool `json:"follower_keys,omitempty"`
-	// Closed: files and metrics need the key of a member, follower, operator or voted reader.
+	// Closed: files, metrics and governance need the key of a member, follower, operator or voted
+	// reader.
 	Closed bool `json:"closed,omitempty"`
 }
 
@@ -205,7 +210,11 @@ func (c *Charter) openingActions(serviceCert string) []action {
 		list = append(list, action{"set_closed_service", map[string]any{}})
 	}
 	if c.Builtin != "" {
-		list = append(list, action{"set_builtin_app", map[string]any{"name": c.Builtin}})
+		args := map[string]any{"name": c.Builtin}
+		if c.IsBuiltinConfidential {
+			args["settings"] = map[string]any{"confidential": true}
+		}
+		list = append(list, action{"set_builtin_app", args})
 	}
 	return append(list,
 		action{"transition_service_to_open", map[string]any{"next_service_identity": serviceCert}})

@@ -57,7 +57,7 @@ func (f *Folder) Found(ctx context.Context, c Charter, constitution string, at A
 // service than the one that it has joined.
 func (f *Folder) CheckInvitation(inv *Invitation) error {
 	if !inv.has(f.Card.Identity) {
-		return fmt.Errorf("the invitation does not have your card, %s, unchanged: before the opening, send it to the founder for another one; afterwards a member runs `concordat gov admit`, and you `concordat join URL`", CardFile(f.Card.Name))
+		return fmt.Errorf("the invitation does not have your card, %s, unchanged: before the opening, send it to the founder for another one; afterwards run `concordat join URL`, for which a member first runs `concordat gov admit` if you are new", CardFile(f.Card.Name))
 	}
 	if !f.exists(serviceCertFile) && !f.IsComplete() {
 		return nil

@@ -59,6 +59,20 @@ func (a Addresses) certificateSection(days int) object {
 	return section
 }
 
+// IsLoopback reports whether only this machine can reach the node.
+func (a Addresses) IsLoopback() bool {
+	return a.otherNames == "" && IsLoopback(a.RPC, a.Peer, a.rpcBind, a.peerBind)
+}
+
+// IsLoopback reports whether all of some addresses, as HOST:PORT, stay on this machine.
+func IsLoopback(addresses ...string) bool {
+	return !slices.ContainsFunc(addresses, func(address string) bool {
+		host, _, _ := net.SplitHostPort(address)
+		ip, _ := netip.ParseAddr(host)
+		return !ip.IsLoopback() && !strings.EqualFold(host, "localhost")
+	})
+}
+
 // Binds returns where the node listens for clients, and for other nodes.
 func (a Addresses) Binds() (rpc, peer string) { return a.rpcBind, a.peerBind }
 
@@ -275,14 +289,18 @@ func founderFiles(c *Charter, at Addresses, constitution string) nodeFiles {
 		})
 		operators = append(operators, add(dir+operatorCertFile, card.OperatorCert))
 	}
-	n.setConfig(c, at, "start", object{
+	start := object{
 		"constitution_files": []string{add("constitution.js", constitution)},
 		"members":            members, "operator_certificate_files": operators,
 		"service_configuration":                     object{"recovery_threshold": c.Threshold},
 		"initial_service_certificate_validity_days": c.Rules.CertificateDays,
 		// clients of a transparency service look for its keys at the issuer
 		"cose_signatures": object{"issuer": c.Address, "subject": "ledger.signature"},
-	})
+	}
+	if c.Rules.Closed {
+		start["closed"] = true
+	}
+	n.setConfig(c, at, "start", start)
 	return n
 }
 

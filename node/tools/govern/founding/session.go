@@ -134,6 +134,10 @@ func (s *session) findService(ctx context.Context) error {
 		if err == nil {
 			err = s.readOrDisconnect(ctx)
 		}
+		if s.pinned == "" && s.Member != nil && s.Member.Signs() &&
+			client.IsRefusedAsStranger(err) {
+			return mismatch("it is closed, and knows none of your keys")
+		}
 		if err == nil || errors.Is(err, ErrMismatch) {
 			return err
 		}

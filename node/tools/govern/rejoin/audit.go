@@ -55,6 +55,8 @@ type Audit struct {
 	wasWhole bool // a ReadNode has reached the end of the ledger
 	// isOutdated: members have replaced the authority that was the anchor.
 	isOutdated bool
+	// cardFile is what members have to admit before a closed service answers.
+	cardFile string
 }
 
 // defaultFollowerDir is where `init member` has the follower.
@@ -64,7 +66,9 @@ const defaultFollowerDir = "follower"
 // and say tells how a long audit is doing.
 func NewAudit(folder *founding.Folder, allow []string, say func(string)) *Audit {
 	x := &Audit{followerDir: defaultFollowerDir, allow: allow, say: say}
+	x.cardFile = founding.CardFile("NAME")
 	if folder != nil {
+		x.cardFile = founding.CardFile(folder.Card.Name)
 		x.followerDir = cmp.Or(folder.Profile.Memory, x.followerDir)
 		x.anchor, x.allow = folder.TrustedCert(), slices.Concat(allow, folder.Profile.Allow)
 	}

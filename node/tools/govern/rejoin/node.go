@@ -26,6 +26,9 @@ func (x *Audit) ReadNode(ctx context.Context,
 		if errors.Is(err, founding.ErrRefused) || errors.Is(err, follow.ErrRefused) {
 			return err
 		}
+		if client.IsRefusedAsStranger(err) {
+			return &founding.Waiting{For: fmt.Sprintf("the members to accept `concordat gov admit %s`: the service at %s knows none of your keys", x.cardFile, address)}
+		}
 		return &founding.Waiting{For: fmt.Sprintf("the node at %s (%v)", address, err)}
 	}
 	named, err := client.ServiceOf(ctx, address)

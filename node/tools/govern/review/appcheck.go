@@ -19,6 +19,7 @@ import (
 	"concordat/node/cluster/join"
 	"concordat/node/nodeapi"
 	"concordat/node/tools/develop/appcheck"
+	"concordat/node/tools/develop/appdefaults"
 	"concordat/node/tools/develop/appmanifest"
 )
 
@@ -110,13 +111,16 @@ func loadApps(ctx context.Context, text []byte) (warnings []string, err error) {
 		if name, _ := proposed.Name(); name != "set_js_app" || !given {
 			continue
 		}
-		for _, property := range []string{"web_globals", "await_promise", "decode_query"} {
+		for _, property := range []string{"web_globals", "await_promise", "decode_query", "audience"} {
 			if _, atTop := value.Get("metadata").Lookup(property); atTop {
 				warnings = append(warnings, "a service ignores "+property+" at the top of a proposal's metadata: put it into each endpoint, as `concordat app proposal` does")
 			}
 		}
 		b, err := bundle.Parse(bytes.NewReader(value.Append(nil)))
 		var found []string
+		if err == nil {
+			err = appdefaults.CheckProperties(value.Get("metadata"), true)
+		}
 		if err == nil {
 			b.Metadata = value.Get("metadata").Append(nil) // as the service gets it
 			found, err = appcheck.ForProposal(ctx, b)

@@ -5,14 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 
 	"concordat/governance/constitution"
+	"concordat/js-apps/bundle"
 	"concordat/js-apps/runtime"
 	"concordat/ledger/base/diff"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/base/textfile"
+	"concordat/node/tools/develop/appdefaults"
 	"concordat/node/tools/develop/appfolder"
 	"concordat/node/tools/govern/constitutions"
 )
@@ -127,14 +130,26 @@ func (c *Comparison) compareApp(proposed *App, build string) {
 	c.addDifferences("file", own.otherMetadata(), proposed.otherMetadata())
 }
 
-// buildApp returns the app of a folder. Its modules keep their source maps where the proposal has
-// the same ones, as the proposals of other tools do.
+// buildApp returns the app of a folder: as it is written if the proposal has that, and else with
+// the safe settings. The review of the proposal tells of a weak form.
 func (c *Comparison) buildApp(build string, proposed *App) (*App, error) {
 	warn := func(found ...string) { c.BuildWarnings = append(c.BuildWarnings, found...) }
-	b, err := (&appfolder.Reader{Warn: warn}).Read(context.Background(), build)
+	reader := appfolder.Reader{Form: appdefaults.AsWritten, Warn: warn}
+	b, err := reader.Read(context.Background(), build)
 	if err != nil {
 		return nil, err
 	}
+	own, err := toApp(b, proposed)
+	if safe, _, unfit := appdefaults.Apply(b, appdefaults.Safe); err == nil && unfit == nil &&
+		!maps.Equal(own.Endpoints, proposed.Endpoints) {
+		return toApp(safe, proposed)
+	}
+	return own, err
+}
+
+// toApp keeps the source maps of modules where the proposal has the same ones, as the proposals of
+// other tools do.
+func toApp(b *bundle.Bundle, proposed *App) (*App, error) {
 	text, err := b.JSON()
 	if err != nil {
 		return nil, err

@@ -46,8 +46,8 @@ func TestOnlyTheUpdateOfTheConstitutionInForceIsGenuine(t *testing.T) {
 func TestWarningsAreRankedByTheProgramAndNotByTheNode(t *testing.T) {
 	const admission = `{"name":"admit_organisation"}`
 	for actions, want := range map[string]string{
-		admission: "DecryptsAlone danger, Unknown caution, LeaverCanRead note, NodesWithoutVote note",
-		admission + `,{"name":"set_node_replacement"}`: "DecryptsAlone danger, NodesWithoutVote caution, Unknown caution, LeaverCanRead note",
+		admission: "Unknown danger, DecryptsAlone danger, LeaverCanRead note, NodesWithoutVote note",
+		admission + `,{"name":"set_node_replacement"}`: "NodesWithoutVote danger, Unknown danger, DecryptsAlone danger, LeaverCanRead note",
 	} {
 		list := []client.Warning{
 			{Code: preview.LeaverCanRead}, {Code: preview.NodesWithoutVote}, {Code: "Unknown"},

@@ -13,6 +13,7 @@ import (
 	"concordat/js-apps/runtime"
 	"concordat/ledger/base/jsondoc"
 	"concordat/node/client"
+	"concordat/node/tools/develop/appdefaults"
 	"concordat/node/tools/develop/appmanifest"
 )
 
@@ -51,7 +52,7 @@ func DescribeApp(ctx context.Context, service *client.Client, text []byte) *Decl
 		d.Doubts = append(d.Doubts, fmt.Sprintf("The app does not say what it declares: %v", err))
 		return d
 	}
-	if !maps.Equal(declaredEndpoints(now.SizedApp(app.forManifest().Sizes())), app.Endpoints) {
+	if !app.hasEndpointsOf(now.SizedApp(app.forManifest().Sizes())) {
 		d.Doubts = append(d.Doubts, "The proposed endpoints are not those that the code declares: read them.")
 	}
 	old, err := loadPresent(ctx, service)
@@ -68,6 +69,13 @@ func declaredEndpoints(appJSON []byte) map[string]string {
 	metadata, _ := jsondoc.Parse(bundle.SpreadSettings(appJSON)) // what is no JSON has no endpoints
 	declared := jsondoc.NewObject(jsondoc.Member{Name: "metadata", Value: metadata})
 	return new(Code).readApp(declared).Endpoints
+}
+
+// hasEndpointsOf compares with an app.json as it is, and with the defaults of a deployment.
+func (a *App) hasEndpointsOf(appJSON []byte) bool {
+	safe, _, err := appdefaults.Apply(&bundle.Bundle{Metadata: appJSON}, appdefaults.Safe)
+	return maps.Equal(declaredEndpoints(appJSON), a.Endpoints) ||
+		err == nil && maps.Equal(declaredEndpoints(safe.Metadata), a.Endpoints)
 }
 
 func loadPresent(ctx context.Context, service *client.Client) (*appmanifest.Manifest, error) {

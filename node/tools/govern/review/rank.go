@@ -11,44 +11,61 @@ import (
 	"concordat/governance/action"
 	"concordat/governance/preview"
 	"concordat/governance/tables"
-	"concordat/ledger/base/diff"
 	"concordat/node/client"
 )
 
 // The ranks of warnings.
 const (
-	// Danger is for what can end the service, give away its data or its control, or mislead voters.
+	// Danger stops a signature until the member accepts it by name. It is for all that lets more
+	// parties read or loses data, and for a view that could hide either.
 	Danger = "danger"
-	// Caution is for what a voter has to weigh, and for every code that this program does not know.
+	// Caution is for what a voter has to weigh.
 	Caution = "caution"
 	// Note is for what every proposal of its kind brings with it.
 	Note = "note"
 )
 
-var dangers = []string{
-	diff.IncompleteCode, PreviewDiffers, CodeUnclear, Unverified, ConstitutionThrows, ActionsLost,
-	preview.NoActiveMember, preview.TooFewParticipants, preview.ThresholdAboveMembers,
-	preview.QuorumLost, preview.NoTrustedNodeLeft, preview.ConstitutionRejects,
-	preview.ConstitutionChanged, preview.DecidesAlone, preview.NotChecked, preview.NameTaken,
-	preview.RecoveryOwner, preview.DecryptsAlone, preview.ThresholdLowered,
-	preview.EncryptionKeyShared, preview.UnattendedRecovery, preview.WeakPlatform,
-	preview.OperatorStays, preview.AuthorityEnds, preview.Recovery, preview.RevokedKeyReturns,
-	preview.OperatorKeyInUse,
-}
-
-var notes = []string{preview.LeaverCanRead, preview.PrimaryRemoved, preview.OlderKeysStay}
+// cautions and notes let no further party read, and lose no data. Every other code is a danger, so
+// that none is overlooked, also if only a newer node knows it.
+var (
+	cautions = []string{
+		CutOff, NotRun,
+		preview.ArgumentUnknown, preview.AuthorityEnds, preview.AuthorityExposed,
+		preview.CallersStay, preview.CannotPass, preview.CertificateEnds,
+		preview.CertificateNotYetValid, preview.DoesNothing, preview.EncryptionKeyUnusable,
+		preview.EndpointHidden, preview.EndpointPublic, preview.EndsTrial, preview.ErasureOff,
+		preview.FollowersRecover, preview.HybridKeysOnly, preview.JobsStranded,
+		preview.KeyringNeeded, preview.KeysAttested, preview.KeysReplaced,
+		preview.LastMeasurementRemoved, preview.LeaverKeepsRight, preview.MemberCannotSign,
+		preview.MemberDemoted, preview.MemberKeyInUse, preview.NoEndpointLeft,
+		preview.NoFailureLeft, preview.NoKeyToSpare, preview.NoLongerValid, preview.NoRecord,
+		preview.NoUserLeft, preview.NodeSeals, preview.QueryChanges, preview.RecordChanged,
+		preview.RestartNeedsVote, preview.UsersCovered, preview.WithoutUse,
+	}
+	notes = []string{preview.LeaverCanRead, preview.PrimaryRemoved, preview.OlderKeysStay}
+)
 
 // RankOf returns the rank that a review gave a warning, or else that of its code.
 func RankOf(w client.Warning) string {
 	switch {
 	case w.Rank != "":
 		return w.Rank
-	case slices.Contains(dangers, w.Code):
-		return Danger
+	case slices.Contains(cautions, w.Code):
+		return Caution
 	case slices.Contains(notes, w.Code):
 		return Note
 	}
-	return Caution
+	return Danger
+}
+
+// Dangers returns the codes of the dangers among some warnings, each once.
+func Dangers(list []client.Warning) (codes []string) {
+	for _, w := range list {
+		if RankOf(w) == Danger && !slices.Contains(codes, w.Code) {
+			codes = append(codes, w.Code)
+		}
+	}
+	return codes
 }
 
 // SortWarnings gives each warning its rank, and puts the weightiest first.

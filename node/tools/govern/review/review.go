@@ -92,7 +92,7 @@ func CompletePreview(ctx context.Context, service *client.Client, text []byte,
 		p.Warnings = append(p.Warnings,
 			warnOfAmendment(ctx, service, changed[0].old[""], *code.Constitution)...)
 	}
-	p.Warnings = append(p.Warnings, code.notRunWarning()...)
+	p.Warnings = slices.Concat(p.Warnings, code.notRunWarning(), warnOfAccess(ctx, service, text))
 	missing := describeOmissions(p)
 	if code.Unreadable {
 		missing = append(missing, unreadableWarning)

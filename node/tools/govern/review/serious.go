@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"concordat/governance/preview"
 	"concordat/ledger/base/diff"
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
@@ -18,7 +19,14 @@ import (
 // MaxWarningWait bounds the wait for a preview, so that no flood of reads can hold up a vote.
 const MaxWarningWait = 10 * time.Second
 
-// FetchSerious returns the warnings of the rank Danger about an open proposal.
+// Serious returns the dangers among some warnings, and those that say who would be cut off.
+func Serious(list []client.Warning) []client.Warning {
+	return slices.DeleteFunc(slices.Clone(list), func(w client.Warning) bool {
+		return RankOf(w) != Danger && w.Code != CutOff && w.Code != preview.AuthorityEnds
+	})
+}
+
+// FetchSerious returns the serious warnings about an open proposal.
 func FetchSerious(ctx context.Context, service *client.Client,
 	id string) ([]client.Warning, error) {
 	dossier, err := FetchDossier(ctx, service, id)
@@ -31,24 +39,11 @@ func FetchSerious(ctx context.Context, service *client.Client,
 	}
 	var warnings []client.Warning
 	if dossier.Preview != nil {
-		warnings = slices.DeleteFunc(dossier.Preview.Warnings,
-			func(w client.Warning) bool { return RankOf(w) != Danger })
+		warnings = Serious(dossier.Preview.Warnings)
 	} else if dossier.Incomplete() {
 		warnings = []client.Warning{NoPreviewWarning(dossier.Untried)}
 	}
 	return AddUnverifiedWarning(warnings, dossier.Dossier), nil
-}
-
-// WriteSerious writes those warnings for a member who is asked no question. The vote goes ahead
-// without them if the node does not show the proposal in time.
-func WriteSerious(ctx context.Context, w io.Writer, service *client.Client, id string) {
-	ctx, cancel := context.WithTimeout(ctx, MaxWarningWait)
-	defer cancel()
-	warnings, _ := FetchSerious(ctx, service, id) // the vote reports a proposal that is missing
-	if ctx.Err() != nil {
-		warnings = []client.Warning{NoPreviewWarning(ctx.Err())}
-	}
-	WriteWarnings(w, warnings)
 }
 
 // AwaitNewProposals makes a linearizable read. Before it, a backup node may lack a new proposal.
@@ -83,7 +78,7 @@ func AddUnverifiedWarning(list []client.Warning, dossier *client.Dossier) []clie
 		client.Warning{Code: Unverified, Text: dossier.Unverified, Rank: Danger})
 }
 
-// NoPreviewWarning returns the warning that a proposal has no p why is nil for a service of
+// NoPreviewWarning returns the warning that a proposal has no preview. why is nil for a service of
 // CCF.
 func NoPreviewWarning(why error) client.Warning {
 	text := "The node did not try the proposal, so its effects and warnings are not shown"

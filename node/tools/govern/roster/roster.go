@@ -2,13 +2,18 @@
 package roster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
+	"strings"
 
+	"concordat/governance/action"
 	"concordat/governance/organisation"
 	"concordat/governance/organisation/owners"
 	"concordat/governance/tables"
+	"concordat/ledger/base/jsondoc"
+	"concordat/ledger/keys"
 	"concordat/node/client"
 )
 
@@ -73,4 +78,28 @@ func FromLists(members []client.MemberInfo, nodes []client.NodeInfo) (list organ
 		list.AddNode(n.Operator, organisation.Node{ID: n.ID, Status: n.Status})
 	}
 	return list
+}
+
+// Name returns the name in a member's record, or else that in its certificate, fit for a sentence.
+func Name(m client.MemberInfo) string {
+	return action.FormatName(cmp.Or(organisation.FromMember(m.ID, jsondoc.Opaque(m.Data)).Name,
+		client.NameIn(m.Cert)))
+}
+
+// WithRSAKeys returns the names of the members whose recovery keys are not hybrid.
+func WithRSAKeys(members []client.MemberInfo) (names []string) {
+	for _, m := range members {
+		if m.EncryptionKey != "" && !keys.IsHybridPEM([]byte(m.EncryptionKey)) {
+			names = append(names, Name(m))
+		}
+	}
+	return names
+}
+
+// AdviseOnRecoveryKeys says what a service without the rule set_post_quantum needs to get it.
+func AdviseOnRecoveryKeys(members []client.MemberInfo) string {
+	if names := WithRSAKeys(members); len(names) > 0 {
+		return "`concordat gov recovery-key`, which needs no vote, is left to " + strings.Join(names, ", ")
+	}
+	return "all recovery keys are hybrid, so propose `concordat gov new set_post_quantum --vote`; it cannot hold beside verifiable shares"
 }

@@ -134,6 +134,9 @@ func (s *State) command() string {
 	if s.unattended {
 		line += " --unattended"
 	}
+	if s.keepsCCF {
+		line += " --ccf"
+	}
 	if s.trialDays != nil {
 		line += fmt.Sprint(" --trial-days ", *s.trialDays)
 	}
@@ -225,7 +228,7 @@ func (s *State) Notes() (notes []string) {
 	} else {
 		notes = DescribeConstitution(s.constitution, next)
 	}
-	notes = slices.Concat(notes, s.describeFeatures(), s.describeWayBack())
+	notes = slices.Concat(notes, s.describeFeatures(), s.describeDefaults(), s.describeWayBack())
 	if s.target.note != "" {
 		notes = append(notes, s.target.note)
 	}
@@ -258,7 +261,7 @@ func (s *State) describeWayBack() (notes []string) {
 	if s.trialDays != nil && !s.canSetTrial() {
 		notes = append(notes, "WARNING: the constitution in force takes no --trial-days. Run this command again after the vote, or the trial lasts seven days.")
 	} else if days := s.plannedTrialDays(); days > 0 {
-		notes = append(notes, fmt.Sprintf("The old code stays listed for %s after the last restart, so that operators can go back. If this upgrade fixes a security flaw, end that trial at once: %s", escape.Plural(days, "day", "days"), health.EndTrialCommand))
+		notes = append(notes, fmt.Sprintf("The old code stays listed for %s after the last restart, so that operators can go back. To end that trial early: %s", escape.Plural(days, "day", "days"), health.EndTrialCommand))
 	}
 	if old := left[len(left)-1].code; len(s.listCode()) == 0 && old != (Code{}) {
 		back := State{Code: old}

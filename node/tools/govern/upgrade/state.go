@@ -31,6 +31,8 @@ type Request struct {
 	Program string
 	// Unattended also prepares the service to come back from a power cut by itself.
 	Unattended bool
+	// KeepsCCF leaves out the safe defaults that the upgrade would bring.
+	KeepsCCF bool
 	// TrialDays is how long the old code stays listed after the last seat has moved. Nil: as voted,
 	// or the default.
 	TrialDays *int
@@ -56,6 +58,7 @@ type State struct {
 
 	now          time.Time
 	unattended   bool
+	keepsCCF     bool
 	format       tables.QuoteFormat
 	policy       *client.JoinPolicy
 	constitution string
@@ -68,6 +71,7 @@ type State struct {
 	voted        *tables.CodeUpgrade // nil if there is none
 	rule         args                // of set_node_replacement; nil if none is known
 	records      []consortium.Step
+	protections
 }
 
 // node is a node as the primary sees it, or a vacant seat.
@@ -93,13 +97,15 @@ func (s *State) platform() platform { return platforms[s.format] }
 
 // Fetch asks a service how far it is on the way to the requested code.
 func Fetch(ctx context.Context, c *client.Client, r *Request) (s *State, err error) {
-	s = &State{now: time.Now(), unattended: r.Unattended, trialDays: r.TrialDays}
+	s = &State{
+		now: time.Now(), unattended: r.Unattended, keepsCCF: r.KeepsCCF, trialDays: r.TrialDays,
+	}
 	if r.EndTrial {
 		s.endTrial, s.trialDays = true, new(0)
 	}
 	for _, fetch := range []func(context.Context, *client.Client) error{
 		checkReleases, s.fetchRules, s.fetchNodes, s.fetchRunningCode, s.fetchWaitingCode,
-		s.fetchVacantSeats, s.fetchUpgrade,
+		s.fetchVacantSeats, s.fetchUpgrade, s.fetchProtections,
 	} {
 		if err := fetch(ctx, c); err != nil {
 			return nil, err
@@ -119,15 +125,21 @@ func Fetch(ctx context.Context, c *client.Client, r *Request) (s *State, err err
 	return s, cmp.Or(s.checkLastTrial(), s.checkFeatures())
 }
 
-// setTarget chooses the code. The way back from the upgrade in force has no trial unless the
-// request names one, or the code that members give up would stay listed for another week.
+// setTarget chooses the code. Unless the request names a trial, there is none for code that members
+// give up, or that has a security flaw: it would stay listed for another week.
 func (s *State) setTarget(target program) {
 	s.Code, s.support, s.target = target.Code, target.support, target
-	if s.trialDays == nil && s.voted != nil && s.votedCode() != s.Code &&
-		(slices.Contains(s.voted.OldHostData, s.Code.HostData) ||
-			slices.Contains(s.voted.OldMeasurements, s.Code.Measurement)) {
+	isNew := s.votedCode() != s.Code
+	if s.trialDays == nil && (s.isWayBack() || isNew && s.leavesFlawedRelease(lastFlawedRelease)) {
 		s.trialDays = new(0)
 	}
+}
+
+// isWayBack reports whether the new code is the old one of the upgrade in force.
+func (s *State) isWayBack() bool {
+	return s.voted != nil && s.votedCode() != s.Code &&
+		(slices.Contains(s.voted.OldHostData, s.Code.HostData) ||
+			slices.Contains(s.voted.OldMeasurements, s.Code.Measurement))
 }
 
 func checkReleases(ctx context.Context, c *client.Client) error {
@@ -174,6 +186,7 @@ func (s *State) fetchNodes(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return err
 	}
+	s.members = members
 	rows, err := c.Machines(ctx)
 	names := roster.FromLists(members, rows)
 	for _, row := range rows {

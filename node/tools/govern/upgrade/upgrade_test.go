@@ -280,7 +280,7 @@ func TestTheTrialOfThePreviousReleaseMustEndFirst(t *testing.T) {
 
 func TestThePlanShowsTheWayBack(t *testing.T) {
 	s := newState()
-	fixture.Contains(t, strings.Join(s.Notes(), " "), "listed for 7 days", "security flaw", "--end-trial")
+	fixture.Contains(t, strings.Join(s.Notes(), " "), "listed for 7 days", "--end-trial")
 	voted(s)
 	fixture.Contains(t, strings.Join(s.Notes(), " "), "gone back", "--host-data "+oldCode.HostData)
 	onTrial(s)

@@ -46,7 +46,8 @@ func (s *State) nextActions() []consortium.Step {
 		return s.updateConstitution()
 	}
 	due := slices.Concat(listing, s.updateConstitution(), s.seatNode(),
-		s.possible(s.dropCode()), s.possible(s.recoveryRules()), s.possible(s.beginUpgrade()))
+		s.possible(s.dropCode()), s.possible(s.recoveryRules()), s.possible(s.beginUpgrade()),
+		s.possible(s.safeDefaults()))
 	if len(due) == 0 {
 		return nil
 	}

@@ -143,11 +143,10 @@ func (c *checklist) checkPorts() {
 
 func (c *checklist) checkFeatures() {
 	c.expect(c.IsClosed, "the service is closed to unauthorised clients",
-		"anybody who reaches a node can copy the encrypted ledger", propose("set_closed_service"))
+		"anybody who reaches a node can read its governance, and copy the encrypted ledger", propose("set_closed_service"))
 	c.expect(c.PostQuantumFrom > 0, "new entries stay secret if RSA is broken",
 		"a quantum computer could decrypt a copy of the ledger",
-		"concordat gov rotate --post-quantum --vote  # each member, and then: "+
-			propose("set_post_quantum"))
+		"concordat gov recovery-key  # each member with an RSA key")
 }
 
 func (c *checklist) checkRules() {

@@ -22,6 +22,7 @@ import (
 var notOfUsers = []string{
 	"ReconfigurationRefused", "ReconfigurationInProgress", // only votes get them
 	"TooManyUnfinishedRequests", // only the slowest senders do
+	"TooManyIdempotencyKeys",    // only a caller with millions of keys in a day does
 }
 
 var errorRow = regexp.MustCompile("(?m)^\\| (`.*?`) \\| [0-9, ]*50[34]")

@@ -86,10 +86,12 @@ type Facts struct {
 	Keyring *keyring.Status // nil if it is unknown
 	// IsKeyringClosed is set if a closed service has refused to tell about it.
 	IsKeyringClosed bool
-	// IsClosed is the rule set_closed_service. IsOpenToStrangers is only set on hardware.
-	IsClosed, IsOpenToStrangers bool
+	// IsClosed is the rule set_closed_service.
+	IsClosed bool
 	// PostQuantumFrom is the first seqno that the rule set_post_quantum protects, 0 for none.
 	PostQuantumFrom uint64
+	// PostQuantumAdvice says how a closed service without that rule gets it.
+	PostQuantumAdvice string
 
 	// AllowsFollowerKeys is the rule set_follower_keys.
 	AllowsFollowerKeys bool

@@ -30,7 +30,7 @@ func describePowerCut(f *Facts) string {
 	}
 	r := f.Readiness
 	if r == nil {
-		return cmp.Or(unsealed, "unknown, since this node does not report on nodes and followers; CCF's nodes do not")
+		return cmp.Or(unsealed, "unknown, since this node gives no report on nodes and followers: a closed service needs a key for that, and CCF has none")
 	}
 	needed := countNeededNodes(len(r.Nodes), f.VacantSeats)
 	if needed > len(r.Nodes) {

@@ -61,9 +61,7 @@ type Summary struct {
 	Time string `json:"time,omitempty"`
 	// Engine is set if a node says that its JavaScript engine is not confined.
 	Engine string `json:"engine,omitempty"`
-	// Strangers is set while a service on hardware is not closed to them.
-	Strangers string `json:"strangers,omitempty"`
-	// PostQuantum and its first seqno are set under the rule set_post_quantum.
+	// PostQuantum says from which seqno the rule set_post_quantum holds, or what it waits for.
 	PostQuantum     string `json:"post_quantum,omitempty"`
 	PostQuantumFrom uint64 `json:"post_quantum_from,omitempty"`
 	// Firmware is set while a node's host lacks a fix that AMD has published.
@@ -141,7 +139,6 @@ func Summarize(f *Facts, now time.Time) *Summary {
 	s.judgeConditions(f)
 	s.noteRecovery(f)
 	s.noteEngines(f)
-	s.noteStrangers(f)
 	s.notePostQuantum(f)
 	s.listDuties(f)
 	s.listTasks(f)

@@ -171,3 +171,30 @@ export function differences(before, now) {
     ...[...old.keys()].filter((s) => !all.has(s)).map((s) => "No longer: " + s),
   ];
 }
+
+/**
+ * Returns the names that the member has typed, and a field that asks for those of the dangers.
+ * @param {string[] | null | undefined} dangers
+ */
+export function useAcceptance(dangers) {
+  const [typed, setTyped] = useState("");
+  const accepted = typed.split(/[\s,]+/).filter(Boolean);
+  const missing = (dangers ?? []).filter((name) => !accepted.includes(name));
+  const field = dangers?.length
+    ? html`<p>
+        <label for="accepted">
+          This may let more parties read, or lose data. To accept that, type
+          ${" "}<code>${dangers.join(" ")}</code>
+        </label>
+        <input
+          id="accepted"
+          type="text"
+          autocomplete="off"
+          spellcheck="false"
+          value=${typed}
+          onInput=${(/** @type {any} */ e) => setTyped(e.target.value)}
+        />
+      </p>`
+    : null;
+  return { accepted, isMissing: missing.length > 0, field };
+}

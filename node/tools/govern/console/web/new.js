@@ -15,7 +15,7 @@ import {
   useRoute,
   useState,
 } from "./shared/ui.js";
-import { Changes, Consequences, Summary, Warnings } from "./effects.js";
+import { Changes, Consequences, Summary, Warnings, useAcceptance } from "./effects.js";
 import { signed } from "./vault.js";
 import { Sentence } from "./verdict.js";
 
@@ -124,14 +124,15 @@ function Review({ form }) {
   const filled = JSON.stringify(form);
   // an answer may come after the form was changed
   const { made, preview } = tried?.filled === filled ? tried : { made: null, preview: null };
+  const { accepted, isMissing, field } = useAcceptance(preview?.dangers);
   const attempt = async () => {
     const made = await call("compose", form);
     setTried({ filled, made, preview: await signed("try", { text: made.text }) });
   };
   const submit = (/** @type {boolean} */ vote) => async () => {
-    const { id, state, digest } = await signed("propose", { text: made.text });
+    const { id, state, digest } = await signed("propose", { text: made.text, accepted });
     try {
-      if (vote && state === "Open") await signed("vote", { id, digest, yes: true });
+      if (vote && state === "Open") await signed("vote", { id, digest, yes: true, accepted });
       location.hash = "#/proposals/" + id;
     } catch (e) {
       setUnvoted({ filled, id, error: e instanceof Error ? e.message : String(e) });
@@ -144,8 +145,9 @@ function Review({ form }) {
       <${Act} disabled=${!form.actions.length} act=${attempt}>What would it do?<//>
     </div>
     <div role="status">${preview && html`<${DryRun} of=${preview} opens=${made.opens} />`}</div>
+    ${field}
     <div class="acts">
-      <${Act} main disabled=${!preview || doubtful} act=${submit(true)}>Propose, and vote yes<//>
+      <${Act} main disabled=${!preview || doubtful || isMissing} act=${submit(true)}>Propose, and vote yes<//>
       <${Act} disabled=${!preview} act=${submit(false)}>Propose only<//>
     </div>
     <p class="soft">

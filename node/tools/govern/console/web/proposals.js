@@ -24,7 +24,15 @@ import {
   useEffect,
   useState,
 } from "./shared/ui.js";
-import { Changes, Consequences, Dangers, Summary, Warnings, differences } from "./effects.js";
+import {
+  Changes,
+  Consequences,
+  Dangers,
+  Summary,
+  Warnings,
+  differences,
+  useAcceptance,
+} from "./effects.js";
 import { signed } from "./vault.js";
 
 /** Whether a proposal of the list waits for this member's vote. @param {any} me @param {any} p */
@@ -340,6 +348,7 @@ function consequence(d) {
 function Vote({ of: d, reload, mine }) {
   const [known, know] = useState(d);
   const [asked, ask] = useState(false);
+  const { accepted, isMissing, field } = useAcceptance(d.dangers);
   const doubt = [d.incomplete, d.unverified].join(" ").trim();
   /**
    * Votes, unless the newest state has another effect than the one that the voter knows. A refresh
@@ -357,14 +366,15 @@ function Vote({ of: d, reload, mine }) {
       ask(true);
       return;
     }
-    await signed("vote", { id: d.id, digest: d.digest, yes, anyway });
+    await signed("vote", { id: d.id, digest: d.digest, yes, anyway, accepted });
     await reload();
   };
   return html`<${Card} title="Your vote">
     ${!d.mine && html`<${Dangers} of=${d.preview} />`}
     <p>${consequence(d)}</p>
+    ${!d.mine && field}
     <div class="acts">
-      ${!d.mine && html`<${Act} main act=${vote(true, false)}>Vote yes<//><${Act} act=${vote(false, false)}>Vote no<//>`}
+      ${!d.mine && html`<${Act} main disabled=${isMissing} act=${vote(true, false)}>Vote yes<//><${Act} act=${vote(false, false)}>Vote no<//>`}
       ${mine && html`<${Act} act=${() => signed("withdraw", { id: d.id }).then(reload)}>Withdraw<//>`}
     </div>
     <div role="alert">
