@@ -251,7 +251,9 @@ func (r sectionRun) compareWithRelease() (cells []any, err error) {
 	}
 	err = withReleasedSample(func(app string) error {
 		with := func(program string, f func(*sites.Service) error) error {
-			return withFounded(sites.Options{Program: program, App: app, Loopback: true}, f)
+			return withFounded(sites.Options{
+				Program: program, App: app, Loopback: true, IsRelease: program == released,
+			}, f)
 		}
 		return with(r.program, func(ours *sites.Service) error {
 			return with(released, func(theirs *sites.Service) (err error) {

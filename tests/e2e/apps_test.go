@@ -114,7 +114,7 @@ concordat receipt verify receipt.cose --transaction $TX --service-cert workspace
 		"does not compile: SyntaxError", "saving 1", "SyntaxError: ", "at put (",
 		" 500   PUT /app/notes/1: transaction ", "answer    500", "same: it wrote",
 		"Idempotent-Replayed: true", "receipt.cose is valid",
-		`{"name":"alice"} 200`, " 403", "token's Expiration Time (exp) claim",
+		`{"name":"alice"} 200`, "JWT is for no audience", "token's Expiration Time (exp) claim",
 		"failed issuer constraint validation https://issuer.example")
 }
 

@@ -21,7 +21,7 @@ grep -o "keeps no request that uses erasable data" copies.txt
 grep -o -m1 concordat.keyring_stripes copies.txt
 concordat dev --table ccf.internal.concordat.keyring_secrets || true
 concordat gov disclose --name audit --reader $KEYS/user1_cert.pem --table checks --expires 1d --vote \
-  --from 2020-01 --to 2099-01 --service-cert $KEYS/service_cert.pem \
+  --accept TablesDisclosed --from 2020-01 --to 2099-01 --service-cert $KEYS/service_cert.pem \
   --member-cert $KEYS/member0_cert.pem --member-key $KEYS/member0_privk.pem
 concordat disclosure fetch disclosed --grant audit --table checks --out disclosed.csv \
   --cert $KEYS/user1_cert.pem --key $KEYS/user1_privk.pem --service-cert $KEYS/service_cert.pem

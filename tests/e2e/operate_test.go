@@ -24,7 +24,7 @@ votes() (
   concordat gov vote "$(open_proposal | cut -c1-64)" | grep Accepted
 )
 removable() {
-  curl -s --cacert ca_cert.pem https://127.0.0.1:8000/node/network/removable_nodes | grep "$NODE"
+  concordat call /node/network/removable_nodes | grep "$NODE"
 }
 follower_is_current() {
   commit=$(curl -s --cacert ca_cert.pem https://127.0.0.1:8000/node/commit | grep -oE '[0-9]+\.[0-9]+')

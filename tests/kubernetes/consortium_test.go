@@ -210,17 +210,17 @@ const deleteAllPods = `list_pods() {
 	kubectl delete pods --all-namespaces -l example.com/owner --grace-period=1 --wait=false
 	while pods=$(list_pods); grep -qF "$old" <<<"$pods"; do sleep 0.3; done`
 
-// TestTheDefaults has one organisation install with no values of its own but the image, so that its
-// backup is on a volume. It uninstalls and installs again, and then loses the node's volume.
-func TestTheDefaults(t *testing.T) {
+// TestATrial has one organisation install for a trial, with its backup on a volume and no
+// way to its follower. It uninstalls and installs again, and then loses the node's volume.
+func TestATrial(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, "alone-", "alice")
 	s := g.sites[0]
 	g.runSection("## Prepare the cluster")
-	s.run(`sed -i /^backup:/d site.yaml
+	s.run(`sed -i 's/^backup:.*/backup: {onVolume: true}/' site.yaml
 		concordat init member alice
-		concordat init service alice.card --address alice.example.com:8000
-		concordat kubernetes export --namespace ledger
+		concordat init service alice.card --platform virtual --address alice.example.com:8000
+		concordat kubernetes export --namespace ledger --no-follower-address
 		kubectl apply -f kubernetes/secret.yaml
 		` + install + `
 		concordat join service.invitation --wait

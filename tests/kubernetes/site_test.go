@@ -5,11 +5,13 @@ package kubernetes
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -17,6 +19,7 @@ import (
 	"time"
 
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/ports"
 	"concordat/tests/manual"
 )
 
@@ -34,6 +37,8 @@ type site struct {
 	*group
 	name, namespace string
 	dir             string
+	// followerPort replaces the manual's, since all workstations are this machine.
+	followerPort string
 	// usesTemplate says that this site installs with helm template.
 	usesTemplate bool
 }
@@ -59,6 +64,7 @@ func newGroup(t *testing.T, prefix string, names ...string) *group {
 	fixture.Write(t, g.dir+"/test.yaml", fmt.Sprintf(testValues, fixture.File(t, storeCertificate())))
 	for _, name := range names {
 		s := &site{group: g, name: name, namespace: prefix + name, dir: filepath.Join(g.dir, name)}
+		s.followerPort = strconv.Itoa(ports.Reserve(t, 1))
 		fixture.Tree(t, s.dir, map[string]string{
 			"store.env": "AWS_ACCESS_KEY_ID=" + storeID + "\nAWS_SECRET_ACCESS_KEY=" + storeKey + "\n",
 		})
@@ -108,6 +114,8 @@ func (s *site) adapt(lines string) string {
 		" ID\n", " "+s.proposal+"\n",
 		"drain WORKER", "drain worker --pod-selector example.com/owner="+s.name,
 		"WORKER", "worker",
+		"127.0.0.1:8600", "127.0.0.1:"+s.followerPort,
+		"ledger-follower-0 8600", "ledger-follower-0 "+s.followerPort,
 	).Replace(lines)
 }
 
@@ -144,6 +152,20 @@ func (s *site) start(lines string) (wait func() string) {
 		fixture.Check(s.t, err, s.name, lines)
 		return out
 	}
+}
+
+// forward runs the manual's lines for the way to the follower until the test ends. kubectl notices
+// the end of a pod only with the next connection, for which a reader would repeat a command.
+func (s *site) forward(lines string) {
+	fixture.Background(s.t, func(ctx context.Context) { _ = s.command(ctx, lines).Run() })
+	fixture.Background(s.t, func(ctx context.Context) {
+		for ctx.Err() == nil {
+			if c, err := net.Dial("tcp", "127.0.0.1:"+s.followerPort); err == nil {
+				_ = c.Close()
+			}
+			time.Sleep(time.Second)
+		}
+	})
 }
 
 func (s *site) run(lines string) string {
@@ -205,6 +227,12 @@ func (g *group) runBlocks(steps ...manual.Step) {
 		parts := sitesComment.Split(step.Script, -1)[1:]
 		if len(parts) == 0 {
 			g.t.Fatalf("no comment says who runs this:\n%s", step.Script)
+		}
+		if step.Terminal == "forward" {
+			for _, s := range g.sites {
+				s.forward(parts[0])
+			}
+			continue
 		}
 		var out string
 		for i, comment := range sitesComment.FindAllStringSubmatch(step.Script, -1) {

@@ -129,7 +129,7 @@ func TestCloudCommandsInJSON(t *testing.T) {
 		t.Run(cloud, func(t *testing.T) {
 			built, _ := vmImage(t, target)
 			root, calls := cloudShell(t, built, `concordat init member alice
-concordat init service alice.card --address 192.0.2.7:443 --peer-address 192.0.2.7:7001 --bind 0.0.0.0
+concordat init service alice.card --platform virtual --address 192.0.2.7:443 --peer-address 192.0.2.7:7001 --bind 0.0.0.0
 TAR_OPTIONS=--unknown concordat image disk --for `+cloud+` --size 64MB --ip 172.16.9.70/26 \
   --output json -- '-it'\''s $(a) [*]' 2>../warnings | jq -r '.steps[].commands[]' >create.sh
 export NAME=abc ZONE=a-b IMAGE=$BUILT

@@ -35,7 +35,7 @@ no_elections() {
 	})
 	shell(`for name in bob alice; do mkdir $name; (cd $name; concordat init member $name); done
 cd alice
-concordat init service ../*/*.card --address $alice --peer-address $peer --bind 0.0.0.0 --host-data %s
+concordat init service ../*/*.card --platform virtual --address $alice --peer-address $peer --bind 0.0.0.0 --host-data %s
 no_elections
 concordat image disk data.img --size 1GB --ntp 10.0.2.2:%d`,
 		m.Inputs["program"], timeServer.Port).exits(t, 0)
@@ -54,7 +54,7 @@ concordat image disk data.img --size 1GB --ntp 10.0.2.2:%d`,
 
 	shell(`cd alice; concordat join service.invitation`).exits(t, 0)
 	second := shell(`cd bob
-concordat join ../alice/service.invitation --yes --address $bob --peer-address $gateway --bind 127.0.0.1
+concordat join ../alice/service.invitation --yes --allow virtual --address $bob --peer-address $gateway --bind 127.0.0.1
 no_elections
 exec concordat-node --config node/config.json`)
 	second.prints(t, "node started", 1)

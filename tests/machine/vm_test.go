@@ -113,7 +113,7 @@ func (p *vmProcess) prints(t *testing.T, text string, times int) {
 func vmFound(t *testing.T) string {
 	dir := t.TempDir()
 	vmShell(t, dir, `concordat init member alice
-concordat init service alice.card --address 127.0.0.1:8000 --bind 0.0.0.0
+concordat init service alice.card --platform virtual --address 127.0.0.1:8000 --bind 0.0.0.0
 concordat image disk data.img --size 1GB`).exits(t, 0)
 	return dir
 }

@@ -43,6 +43,8 @@ type Options struct {
 	Loopback bool
 	// InitFlags are further flags of concordat init service.
 	InitFlags []string
+	// IsRelease says that the program is the last release, whose join takes no --allow.
+	IsRelease bool
 }
 
 // Service is a running service.
@@ -70,7 +72,7 @@ func Found(o Options) (*Service, error) {
 	s := &Service{Net: n}
 	err = s.addOrgs(o)
 	if err == nil {
-		err = s.open(o.InitFlags)
+		err = s.open(o)
 	}
 	if err == nil {
 		err = s.deploy(o.App)
@@ -108,21 +110,24 @@ func (s *Service) addOrgs(o Options) error {
 	return nil
 }
 
-func (s *Service) open(flags []string) error {
+func (s *Service) open(options Options) error {
 	alice := s.Orgs[0]
 	_, err := alice.run(append([]string{
 		"init", "service", "alice.card", "../bob/bob.card", "../carol/carol.card",
-		"--threshold", "2", "--address", alice.address,
-	}, flags...)...)
+		"--threshold", "2", "--platform", "virtual", "--address", alice.address,
+	}, options.InitFlags...)...)
 	if err != nil {
 		return err
 	}
 	if err := alice.startUp(); err != nil {
 		return err
 	}
+	join := []string{"join", "../alice/service.invitation", "--yes"}
+	if !options.IsRelease {
+		join = append(join, "--allow", "virtual")
+	}
 	for _, o := range s.Orgs[1:] {
-		_, err := o.run("join", "../alice/service.invitation", "--address", o.address, "--yes")
-		if err != nil {
+		if _, err := o.run(slices.Concat(join, []string{"--address", o.address})...); err != nil {
 			return err
 		}
 		if err := o.startUp(); err != nil {

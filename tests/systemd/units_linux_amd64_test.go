@@ -19,7 +19,7 @@ func TestTheUnitOfANode(t *testing.T) {
 	t.Parallel()
 	s := newServers(t, "alice")[0]
 	s.run(`concordat init member alice
-		concordat init service alice.card --address 127.0.0.1:443 --bind 0.0.0.0 \
+		concordat init service alice.card --platform virtual --address 127.0.0.1:443 --bind 0.0.0.0 \
 			--host-data "$(sha256sum /usr/bin/concordat-node | cut -d' ' -f1)"
 		printf '%s\n' [Service] ExecStart= \
 			'ExecStart=/usr/bin/concordat-node --config /etc/concordat/%i.json' |

@@ -26,6 +26,7 @@ var (
 
 // Build registers the application.
 func Build(a *app.App) error {
+	a.LikeCCF()
 	a.Info("Logging", "Messages by id, in a private and in a public table", "1.0.0")
 	for _, t := range []recordTable{private, public} {
 		t.registerEndpoints(a)

@@ -27,6 +27,7 @@ const reservedPrefix = "programmability."
 
 // Build registers the application.
 func Build(a *app.App) error {
+	a.LikeCCF()
 	a.Info("Programmability sample",
 		"Endpoints in Go, and endpoints in JavaScript that administrators install in the running application", "1.0.0")
 	registry, err := custom.New(a, custom.Options{

@@ -57,6 +57,7 @@ const (
 var languages = []string{"/go", "/js"}
 
 func buildApp(a *app.App) error {
+	a.LikeCCF()
 	named := app.Custom("a:b", func(c *app.Ctx) (*app.Caller, error) {
 		if name, ok := c.Header("x-name"); ok {
 			return &app.Caller{ID: name}, nil

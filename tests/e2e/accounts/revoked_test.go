@@ -121,7 +121,7 @@ func TestARevokedKeyHasNoRightAtAnyRoute(t *testing.T) {
 	pass(s, "set_reader", service.Args{"name": "carol", "cert": string(twin.PEM)})
 	pass(s, "set_closed_service", service.Args{})
 	pass(s, "set_follower_keys", service.Args{})
-	c, member := s.As("", s.Leader()), s.Member(0)
+	c, member := s.As("member0", s.Leader()), s.Member(0)
 	nameFollower := func(key *pki.Identity) error {
 		status := fixture.Must(c.FollowerKey(t.Context(), member.ID))(t)
 		_, err := c.SetFollowerKey(t.Context(), member, status.Next(string(key.PEM)))

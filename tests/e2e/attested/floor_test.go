@@ -4,10 +4,12 @@ package attested
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -133,6 +135,8 @@ func (f *founder) complete() error {
 		fixture.File(t, folder.Profile.MemberKey)))(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
+	identity := fixture.Must(member.Identity(ctx))(t)
+	ctx = client.WithReaders(ctx, slices.Values([]*tls.Certificate{identity}))
 	verifier := simdevice.New(t, "").Verifiers()
 	return folder.Complete(ctx, fixture.Must(folder.ReadInvitation())(t), founding.Actor{
 		Member: member, Verifier: verifier, PastVerifier: verifier, Say: func(string) {},

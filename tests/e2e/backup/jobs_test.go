@@ -33,6 +33,12 @@ func TestNodesKnowEachBackupJobOfAnOrganisation(t *testing.T) {
 		})
 	}
 	at := " --url https://" + alice.Address + " --service-cert " + alice.Path("ca_cert.pem")
+	stranger.Run("concordat keygen --name own").Exits(0)
+	const accept = " --accept ReaderAdded "
+	id := alice.Run("concordat gov new set_reader --name own --vote --output id" + accept + "--cert " +
+		stranger.Path("own_cert.pem")).Exits(0).Out
+	bob.Run("concordat gov vote --url https://" + alice.Address + accept + id).Exits(0)
+	at += " --reader-key own_privk.pem"
 	stranger.Run("concordat backup run copy --label cloud" + at).Exits(0)
 	alice.Run("concordat backup run ../a-tape --label tape").Exits(0)
 	alice.Run("concordat backup run ../a-cloud --label cloud").Exits(0)

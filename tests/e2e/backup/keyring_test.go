@@ -37,7 +37,8 @@ func (s keyringService) status() *keyring.Status {
 
 // voteGrace returns the new file that each change of the grace period brings, as an erasure does.
 func (s keyringService) voteGrace(seconds uint64) (current keyring.Name) {
-	s.runSection("## Switch erasure on", "7d", fmt.Sprint(seconds, "s"))
+	s.runSection("## Switch erasure on", "7d", fmt.Sprint(seconds, "s"),
+		"concordat gov vote ", "concordat gov vote --accept GraceShort ", "--vote", "--vote --accept GraceShort")
 	for _, o := range s.orgs {
 		node := o.Client()
 		service.Wait(s, "the node of "+o.Name+" serves the new file", func() bool {
@@ -80,7 +81,7 @@ func (s keyringService) awaitOnly(dir string, want keyring.Name) {
 }
 
 func TestCopiesOfTheKeyring(t *testing.T) {
-	list := orgs.Found(t)
+	list := orgs.Found(t, orgs.WithFlags("--closed=false")) // copies without a key count too
 	alice, bob, carol := list[0], list[1], list[2]
 	s, folder := keyringService{t, list, alice.Client()}, alice.Path("../backup")
 	bucket, cert := newStore(t).target("x"), alice.Path("ca_cert.pem")

@@ -24,7 +24,7 @@ func TestRecoverStartFromABucketAtANewAddress(t *testing.T) {
 		"\naws_secret_access_key="+storeSecret+"\n"))
 	place := bucket.name + " --s3-keys " + keys + " " + strings.Join(bucket.flags, " ")
 	pass := func(action string) (transaction string) {
-		out := alice.Run("concordat gov new " + action + " --vote").Exits(0).Out
+		out := alice.Run("concordat gov new " + action + " --vote --accept OperatorKeyInUse").Exits(0).Out
 		return regexp.MustCompile(`transaction ([\d.]+)`).FindStringSubmatch(out)[1]
 	}
 	orgs.Found(t, orgs.By(alice), orgs.WithUp())

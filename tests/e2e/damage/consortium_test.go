@@ -130,11 +130,11 @@ func (c *consortium) connect() {
 // pass has Alice propose, and Bob decide. After an election they begin again.
 func (c *consortium) pass(line string) {
 	c.poll(line, func() error {
-		proposed := c.orgs[0].Run("concordat " + line + " --vote --output id")
+		proposed := c.orgs[0].Run("concordat " + line + " --vote --accept EndpointOpened,BuiltinAppEnds --output id")
 		if proposed.Code != 0 {
 			return failure(proposed)
 		}
-		return failure(c.orgs[1].Run(fmt.Sprintf("concordat gov vote %s --url https://%s",
+		return failure(c.orgs[1].Run(fmt.Sprintf("concordat gov vote %s --accept EndpointOpened,BuiltinAppEnds --url https://%s",
 			strings.TrimSpace(proposed.Out), c.orgs[0].Address)))
 	})
 }

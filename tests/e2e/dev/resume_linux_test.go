@@ -133,7 +133,7 @@ func TestResumeWithoutAuthority(t *testing.T) {
 		w.launch(service.Binary(t), args...)
 		w.waitMatch("there is no ca_cert.pem")
 		w.connect(func() []byte { return fixture.File(t, w.workspace, "sandbox_common", "service_cert.pem") })
-		fixture.Must(w.user.ServiceInfo(t.Context()))(t)
+		fixture.Check(t, w.user.GetJSON(t.Context(), "/node/network", new(struct{})))
 		w.kill()
 	}
 }

@@ -127,7 +127,8 @@ func TestMembersBeginAndEndAGrant(t *testing.T) {
 		PrintsStderr("read every key and value", `["records"]`, "2020-02-01T00:00:00Z", farAhead)
 	r.fetch("refused").Exits(4).PrintsStderr("no grant")
 
-	disclose(terms + "--vote").Exits(0).Prints("Accepted")
+	disclose(terms + "--vote").Exits(4).PrintsStderr("--accept TablesDisclosed")
+	disclose(terms + "--vote --accept TablesDisclosed").Exits(0).Prints("Accepted")
 	r.fetch("refused", "--table", "hidden").Exits(4).PrintsStderr("does not name the table")
 	r.fetch("refused", "--cert", s.File("member0_cert.pem"), "--key", s.File("member0_privk.pem")).
 		Exits(4).PrintsStderr("The grant is for the certificate")

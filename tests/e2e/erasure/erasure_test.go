@@ -55,8 +55,8 @@ func TestNoFileAndNoKeyBringsAnErasedValueBack(t *testing.T) {
 	list := orgs.Found(t)
 	alice, c := list[0], list[0].Client()
 	vote := func(action string) {
-		id := alice.Run("concordat gov new " + action + " --vote --output id").Exits(0).Out
-		list[1].Run("concordat gov vote " + strings.TrimSpace(id) + " --url https://" + alice.Address).Exits(0)
+		id := alice.Run("concordat gov new " + action + " --vote --accept GraceShort --output id").Exits(0).Out
+		list[1].Run("concordat gov vote --accept GraceShort --url https://" + alice.Address + " " + id).Exits(0)
 	}
 	const audit = "concordat ledger show node/ledger --governance --replay --service-cert ca_cert.pem"
 	byRelease := *alice

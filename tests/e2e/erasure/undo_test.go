@@ -33,7 +33,9 @@ func listKeyrings(dir string) (names []keyring.Name) {
 func TestAMistakenErasureIsUndoneWithinTheGracePeriod(t *testing.T) {
 	const note = "the note on Ann"
 	alice := orgs.FoundAlone(t)
-	vote := func(action string) { alice.Run("concordat gov new " + action + " --vote").Exits(0) }
+	vote := func(action string) {
+		alice.Run("concordat gov new " + action + " --vote --accept GraceShort").Exits(0)
+	}
 	c := alice.Client()
 	awaitFollower := func() {
 		generation := fixture.Must(c.LocalKeyring(t.Context()))(t).Generation

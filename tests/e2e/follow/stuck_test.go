@@ -139,6 +139,7 @@ func TestNoRollbackPastRecoveryWithoutShares(t *testing.T) {
 		fixture.Write(t, stopped.file("open.json"),
 			fixture.Encode(t, map[string]any{"actions": []drill.Action{s.OpenAction()}}))
 		stopped.expectCommand(code, words, "gov", "propose", stopped.file("open.json"), "--vote",
+			"--accept", "SilentNodes",
 			"--url", nodeURL(t, n), "--service-cert", s.CertFile(), "--memory",
 			stopped.file("copy"),
 			"--member-cert", s.File(s.Members[0].Name+"_cert.pem"),

@@ -115,6 +115,7 @@ func TestARestartBeforeTheOpeningLeavesNoDeadVoter(t *testing.T) {
 	third.Node.WaitExit()
 	start(third)
 	third.Node.WaitOutput("this node is part of the service")
-	const trusted = " --service-cert node/service_cert.pem --profile none"
+	const trusted = " --service-cert node/service_cert.pem --profile none" +
+		" --reader-key operator_privk.pem"
 	awaitOutput(t, alice, "concordat status --url https://"+alice.Address+trusted, "3 of 3 alive")
 }

@@ -44,20 +44,21 @@ func TestJoinAfterTheOpening(t *testing.T) {
 
 	dora.Run(joinLine(dora)).Exits(exitRefused).PrintsStderr("gov admit")
 	dora.Run(bare + " --yes").Exits(exitUsage).PrintsStderr("--fingerprint")
-	dora.Run(bare + " --fingerprint " + strings.Repeat("0", 40)).Exits(exitRefused)
 	early := dora.Start(join + " --wait --address " + dora.Address)
 	early.WaitOutput("gov admit dora.card")
 	early.Kill()
 
 	// Members voted for Erin's certificate, but with another recovery key.
 	alice.Run("concordat keygen --name other --enc-key").Exits(0)
-	alice.Run("concordat gov new set_member --cert ../erin/member_cert.pem --encryption-key other_enc_pubk.pem --vote").Exits(0)
+	alice.Run("concordat gov new set_member --cert ../erin/member_cert.pem --encryption-key other_enc_pubk.pem --vote" +
+		" --accept ThresholdBehind,DecryptsAlone").Exits(0)
+	erin.Run(bare + " --fingerprint " + strings.Repeat("0", 40)).Exits(exitRefused)
 	erin.Run(join + " --address " + erin.Address).Exits(exitRefused).PrintsStderr("another recovery key")
 	fixture.Equal(t, exists(erin.Path("node")) || exists(erin.Path("follower")), false)
 	checkLogin(t, erin, alice)
 
 	// The printed line outlives a new authority, and a power cut.
-	admitted := alice.Run("concordat gov admit ../dora/dora.card --vote").Exits(0)
+	admitted := alice.Run("concordat gov admit ../dora/dora.card --vote --accept ThresholdBehind,DecryptsAlone").Exits(0)
 	line := regexp.MustCompile(`concordat join .* --address `).FindString(admitted.Out + admitted.Errs)
 	alice.Run("concordat gov new set_certificate_authority --vote --wait=false").Exits(0)
 	alice.Node.WaitOutput("members have replaced the certificate authority")

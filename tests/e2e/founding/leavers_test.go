@@ -17,14 +17,15 @@ import (
 	"concordat/tests/service"
 )
 
-// passEvent has the first voter propose, and all of them vote. It returns what the proposer read.
+// passEvent has the first voter propose, and all of them vote, with the dangers that the line
+// accepts. It returns what the proposer read.
 func passEvent(t *testing.T, line string, voters ...*orgs.Org) string {
 	t.Helper()
 	r := voters[0].Run("concordat gov " + line + " --vote").Exits(0)
 	id := regexp.MustCompile(`(?m)^[0-9a-f]{64}`).FindString(r.Out)
 	for _, o := range voters[1:] {
 		awaitOutput(t, o, "concordat gov show "+id, "Open")
-		o.Run("concordat gov vote " + id).Exits(0)
+		o.Run("concordat gov vote " + id + regexp.MustCompile(` --accept \S+`).FindString(line)).Exits(0)
 	}
 	for _, o := range voters {
 		awaitOutput(t, o, "concordat gov show "+id, "Accepted")
@@ -133,7 +134,7 @@ func TestLeaversAreRememberedAlsoFromBeforeAnUpgrade(t *testing.T) {
 	adopt := func(files []constitution.File, voters ...*orgs.Org) {
 		text := constitution.Join(append(files, constitution.Virtual()))
 		fixture.Check(t, os.WriteFile(alice.Path("next.js"), []byte(text), 0o600))
-		passEvent(t, "new set_constitution --file next.js", voters...)
+		passEvent(t, "new set_constitution --file next.js --accept ConstitutionChanged,ActionsLost", voters...)
 	}
 	var forgetful []constitution.File
 	for _, f := range constitution.Files() {

@@ -51,7 +51,7 @@ func deployTalker(t *testing.T, o *orgs.Org) {
 	} {
 		fixture.Check(t, os.WriteFile(o.Path(name), []byte(text), 0o644))
 	}
-	o.Run("concordat app deploy app --vote").Exits(0)
+	o.Run("concordat app deploy app --ccf --vote").Exits(0)
 }
 
 func get(t *testing.T, o *orgs.Org, path string) string {

@@ -17,6 +17,6 @@ func TestAProposerWhoVotesSeesTheSeriousWarnings(t *testing.T) {
 	for _, o := range list {
 		o.WaitFollowing()
 	}
-	alice.Run("concordat gov new set_recovery_threshold --threshold 1 --vote").Exits(0).
+	alice.Run("concordat gov new set_recovery_threshold --threshold 1 --vote").Exits(4).
 		PrintsStderr("WARNING DecryptsAlone")
 }

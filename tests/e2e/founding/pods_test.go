@@ -35,7 +35,13 @@ type release struct {
 func newRelease(t *testing.T, o *orgs.Org) *release {
 	r := &release{t: t, workstation: o, secret: t.TempDir(), backup: t.TempDir()}
 	r.node, r.follower = r.newVolume(), r.newVolume()
-	r.export("--namespace " + o.Name)
+	flags := "--namespace " + o.Name
+	if o.Program == "" { // the previous release does not ask
+		o.Run("concordat kubernetes export "+flags).Exits(2).
+			PrintsStderr("--follower-address", "--no-follower-address")
+		flags += " --no-follower-address"
+	}
+	r.export(flags)
 	return r
 }
 
@@ -151,7 +157,7 @@ func foundInPods(t *testing.T) (all []*release) {
 	for i, o := range initMembers(t, "alice", "bob", "carol") {
 		line := joinLine(o)
 		if i == 0 {
-			line = foundLine(o) + " --closed"
+			line = foundLine(o)
 		}
 		o.Run(line).Exits(0)
 		r := newRelease(t, o)

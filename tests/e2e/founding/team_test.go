@@ -54,12 +54,13 @@ func TestATeamFoundsAsTheManualSays(t *testing.T) {
 	lost := alice.Run(amend+own+" --unchecked").Exits(0).
 		Prints("ActionsLost", "expel_organisation", "the replacement of nodes", "the certificate authority")
 	fixture.Equal(t, strings.Contains(lost.Out, "the list of readers"), false, "none is voted in")
-	id = propose(alice, "concordat gov new set_constitution --file ../governance/constitution")
+	id = propose(alice, "concordat gov new set_constitution --accept ConstitutionChanged --file ../governance/constitution")
 	bob.Run("concordat gov diff " + id + " --against ../governance/constitution").Exits(0).
 		Prints("Identical")
 	broken := own + "," + fixture.Save(t, "broken.js", "readCeiling();")
 	alice.Run(amend+broken).Exits(exitRefused).PrintsStderr("line 1 of", "broken.js", "readCeiling")
-	id = propose(alice, "concordat gov new set_constitution --unchecked --file "+broken)
+	id = strings.TrimSpace(
+		alice.Run("concordat gov new set_constitution --output id --unchecked --file " + broken).Exits(0).Out)
 	bob.Run("concordat gov vote " + id).Exits(exitError).PrintsStderr("throws while it loads")
 	bob.Run("concordat gov diff "+id).Prints("ConstitutionThrows", "readCeiling")
 }

@@ -28,6 +28,7 @@ const secret = "only for the job"
 var runs = app.NewMap("runs", app.String, app.Uint64)
 
 func buildApp(a *app.App) error {
+	a.LikeCCF()
 	open := app.Auth(app.NoAuth)
 	a.Handle("POST", "/schedule/{name}/{count}/{at}", scheduleJobs, open, app.AfterCommit(),
 		app.Idempotent())

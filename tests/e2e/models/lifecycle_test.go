@@ -206,7 +206,8 @@ func TestModelsBesideThePreviousRelease(t *testing.T) {
 	}})
 	m, old, n := newModel(t, "risk", "Gather", 1), s.Leader(), s.Join()
 	expectExit(t, 0, "Accepted",
-		commandAs(s, "member0", n, "model", "propose", m.path, "--licence", "MIT", "--anyone", "--vote")...)
+		commandAs(s, "member0", n, "model", "propose", m.path, "--licence", "MIT", "--anyone", "--vote",
+			"--accept", "ModelOpened")...)
 	expectExit(t, 0, "is ready", commandAs(s, "member0", n, "model", "upload", m.path)...)
 	m.expectInference(t, s.Client(n), "risk", 1)
 	list := fixture.Must(s.Client(n).Models(t.Context()))(t)

@@ -100,7 +100,8 @@ func (c *consortium) arrive(i int) {
 	o.Address = c.spare[i]
 	o.Node.WaitOutput("this node is part of the service")
 	c.await(o, "concordat status", "all is well", "3 of 3 alive")
-	c.await(c.list[0], "concordat gov nodes --profile laptop", "Trusted  "+o.Address+"  "+o.Name)
+	c.await(c.list[0], "concordat gov nodes --profile laptop --reader-key operator_privk.pem",
+		"Trusted  "+o.Address+"  "+o.Name)
 }
 
 func TestAllNodesMove(t *testing.T) {

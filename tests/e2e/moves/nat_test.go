@@ -65,14 +65,14 @@ func TestSitesBehindNAT(t *testing.T) {
 		routers[o] = newRouter(t, o, "127.0.0.2")
 		o.Run("concordat init member " + o.Name).Exits(0)
 	}
-	line := "concordat init service ../*/*.card --threshold 2"
+	line := "concordat init service ../*/*.card --threshold 2 --platform virtual"
 	for _, o := range c.list {
 		line += " --address " + o.Address + " --bind 127.0.0.1 --balancer " + balancer
 		o.Run(line + ":443").Exits(2).PrintsStderr("without a port")
 		o.Run(line).Exits(0).Prints("its certificate also has " + balancer)
 		o.StartUp()
 		o.Node.WaitOutput("node started")
-		line = "concordat join ../alice/service.invitation --yes"
+		line = "concordat join ../alice/service.invitation --yes --allow virtual"
 	}
 	for _, o := range c.list {
 		o.WaitFollowing()

@@ -37,6 +37,7 @@ var (
 const patience = 2 * time.Minute
 
 func buildDiary(a *app.App) error {
+	a.LikeCCF()
 	open := app.Auth(app.NoAuth)
 	here := []app.Option{open, app.ReadOnly(), app.Forward(app.ForwardNever)}
 	a.Handle("POST", "/diary/{tag}", writeEntry, open)

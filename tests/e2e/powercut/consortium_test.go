@@ -3,6 +3,7 @@
 package powercut
 
 import (
+	"crypto/tls"
 	"fmt"
 	"os"
 	"slices"
@@ -193,8 +194,8 @@ func (c *consortium) waitRemembered(o *orgs.Org, id ledger.TxID) {
 
 // fetchApprovals asks Alice's node, which no authority has certified yet.
 func (c *consortium) fetchApprovals() (s witness.ApprovalStatus, err error) {
-	err = client.GetUnverifiedJSON(c.Context(), "https://"+c.orgs[0].Address,
-		"/gov/recovery/approvals", &s)
+	ctx := client.WithReaders(c.Context(), slices.Values([]*tls.Certificate{c.orgs[0].Identity()}))
+	err = client.GetUnverifiedJSON(ctx, "https://"+c.orgs[0].Address, "/gov/recovery/approvals", &s)
 	return s, err
 }
 

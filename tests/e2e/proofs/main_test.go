@@ -74,6 +74,7 @@ func show(c *app.Ctx) error {
 }
 
 func buildApp(a *app.App) error {
+	a.LikeCCF()
 	anybody := app.Auth(app.UserCert, app.NoAuth)
 	a.Handle("POST", "/go/{lot}", buy, anybody, app.Provable(), app.Idempotent())
 	a.Handle("PUT", "/go/{lot}", buy, anybody, app.Provable())

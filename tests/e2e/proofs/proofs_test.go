@@ -71,7 +71,7 @@ func (m market) buy(name, language string) fixture.CommandResult {
 
 func TestProofs(t *testing.T) {
 	m := market{app: service.WriteApp(t, metadata, module), dir: t.TempDir()}
-	m.digest = strings.TrimSpace(run(t, "app", "digest", m.app).Exits(0).Out)
+	m.digest = strings.TrimSpace(run(t, "app", "digest", "--ccf", m.app).Exits(0).Out)
 	s := service.Start(t, service.Options{
 		Nodes: 3, App: m.app, ElectionTimeout: electionTimeout,
 		Adjust: func(_ int, config map[string]any) {
@@ -173,17 +173,17 @@ func testPins(m market) {
 		return run(m, "receipt", "verify", m.path(name), "--pin", m.path(pin))
 	}
 	other := service.WriteApp(m, metadata, module+"\n// another")
-	attest("pin", "--app", other).Exits(4)
-	attest("pin", "--app", m.app).Exits(0).Prints(m.digest, "pinned in")
+	attest("pin", "--ccf", "--app", other).Exits(4)
+	attest("pin", "--ccf", "--app", m.app).Exits(0).Prints(m.digest, "pinned in")
 	attest("pin").Exits(0)
 	attest("code").Exits(0)
-	attest("code", "--app", m.app).Exits(4).PrintsStderr("does not name this app")
+	attest("code", "--ccf", "--app", m.app).Exits(4).PrintsStderr("does not name this app")
 	verify("go", "code").Exits(0)
 	verify("js", "code").Exits(4).PrintsStderr("the pin names none")
 
 	b := fixture.Must(bundle.Build(other))(m)
 	digest := fixture.Must(b.Digest())(m)
-	proposal := fixture.Save(m, "proposal.json", run(m, "app", "proposal", other).Exits(0).Out)
+	proposal := fixture.Save(m, "proposal.json", run(m, "app", "proposal", "--ccf", other).Exits(0).Out)
 	gov := func(args ...string) fixture.CommandResult {
 		return run(m, append(append([]string{"gov"}, args...), "--url", m.Leader().URL,
 			"--service-cert", m.File("service_cert.pem"))...).Exits(0)
@@ -196,7 +196,7 @@ func testPins(m market) {
 	attest("pin").Exits(4).PrintsStderr(digest)
 	attest("code").Exits(0)
 	m.call("later", "/js/1", "--as", "user0").Exits(0)
-	m.verify("later", "--app", other).Exits(0).Prints(digest)
+	m.verify("later", "--ccf", "--app", other).Exits(0).Prints(digest)
 	m.verify("later", "--app", m.digest).Exits(4)
 	verify("later", "pin").Exits(4)
 	verify("js", "pin").Exits(0).Prints("the app that you named")

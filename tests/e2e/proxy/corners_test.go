@@ -27,7 +27,7 @@ func TestWhatAFormerlyPinnedAppDidCanStillBeSettled(t *testing.T) {
 	app, newApp := writeApp(t, ""), writeApp(t, "// the second version")
 	s := service.Start(t, service.Options{Nodes: 1, App: app})
 	u, key := newUser(t, s), client.NewKey()
-	u.run(0, "attest verify "+s.Leader().URL+" --app "+app+pinFlags)
+	u.run(0, "attest verify "+s.Leader().URL+" --ccf --app "+app+pinFlags)
 	p := u.startProxy("--url " + s.Leader().URL + pinFlags)
 	p.send("POST", "/app/full/1", "", "Idempotency-Key", key).Must(200) // as if this response were lost
 	cursor := p.send("GET", "/app/events", "").Must(200).Str("cursor")
@@ -120,12 +120,12 @@ func TestASecondReviewWritesItsPin(t *testing.T) {
 	app := writeApp(t, "")
 	s := service.Start(t, service.Options{Nodes: 1, App: app})
 	u, url := newUser(t, s), s.Leader().URL
-	u.run(0, "attest verify "+url+" --app "+app+pinFlags)
+	u.run(0, "attest verify "+url+" --ccf --app "+app+pinFlags)
 	for _, comment := range []string{"// second", "// third"} {
 		app = writeApp(t, comment)
 		deploy(t, s, app)
 		line := reviewCommand.FindStringSubmatch(u.run(4, "call /app/commit --url "+url+pinFlags))[1]
-		u.run(0, strings.Replace(line, "FOLDER", app, 1))
+		u.run(0, strings.Replace(line, "FOLDER", app+" --ccf", 1))
 		fixture.Write(t, u.path("pin.json"), fixture.File(t, u.path(newPin.FindStringSubmatch(line)[1])))
 		u.run(0, "call /app/commit --url "+url+pinFlags)
 	}
@@ -136,7 +136,7 @@ func TestTheReviewCommandKeepsTheCollateralServer(t *testing.T) {
 	app := writeApp(t, "")
 	s := service.Start(t, service.Options{Nodes: 1, App: app})
 	u, url := newUser(t, s), s.Leader().URL
-	u.run(0, "attest verify "+url+" --app "+app+pinFlags)
+	u.run(0, "attest verify "+url+" --ccf --app "+app+pinFlags)
 	deploy(t, s, writeApp(t, "// second"))
 	refusal := u.run(4, "call /app/commit --pccs "+url+" --url "+url+pinFlags) // virtual nodes need none
 	fixture.Contains(t, reviewCommand.FindStringSubmatch(refusal)[1], "--pccs")

@@ -77,7 +77,7 @@ func (u *user) acceptChange(p *proxy, appFolder string) {
 	p.awaitReadiness(503)
 	refusal := p.send("POST", "/app/keyed", "").Refused(503, "NotPinned").HasHeader(outcome, "not-run")
 	line := reviewCommand.FindStringSubmatch(refusal.Body)[1]
-	u.run(0, strings.Replace(line, "FOLDER", appFolder, 1))
+	u.run(0, strings.Replace(line, "FOLDER", appFolder+" --ccf", 1))
 	fixture.Check(u.t, os.Rename(u.path("pin.json.new"), u.path("pin.json")))
 	p.awaitReadiness(200)
 }
@@ -86,7 +86,7 @@ func TestAnUpgradeAndANewAppWaitForANewPin(t *testing.T) {
 	app, newApp := writeApp(t, ""), writeApp(t, "// the second version")
 	s := startMixed(t, app, service.ReleasedBinary(t), service.Binary(t))
 	u, old := newUser(t, s), s.Leader()
-	u.run(0, "attest verify "+old.URL+" --app "+app+pinFlags)
+	u.run(0, "attest verify "+old.URL+" --ccf --app "+app+pinFlags)
 	p := u.startProxy("--url " + old.URL + pinFlags)
 	p.send("POST", "/app/full/1", "").Must(200).HasHeader(verified, "proof")
 

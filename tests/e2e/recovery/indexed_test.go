@@ -26,6 +26,7 @@ type indexedWrites struct {
 }
 
 func buildIndexedApp(a *app.App) error {
+	a.LikeCCF()
 	a.Index("records")
 	app.JSON(a, "GET", "/writes/{key}", func(c *app.Ctx, _ struct{}) (*indexedWrites, error) {
 		seqnos, through, err := c.Writes("records", []byte(c.Param("key")), 1,

@@ -75,6 +75,7 @@ var byName = app.Custom("by_name", func(c *app.Ctx) (*app.Caller, error) {
 })
 
 func buildApp(a *app.App) error {
+	a.LikeCCF()
 	a.Handle("POST", "/go/{name}", add, app.Auth(app.UserCert, app.NoAuth), app.Idempotent("X-ID"))
 	a.Handle("POST", "/receipt/{name}", add, app.Auth(app.UserCert), app.Idempotent(),
 		app.Finish(answerWithReceipt))

@@ -3,6 +3,7 @@
 package rival
 
 import (
+	"bytes"
 	"crypto/tls"
 	"os"
 	"strings"
@@ -22,11 +23,12 @@ var closedRoutes = []string{
 }
 
 func TestAClosedServiceAdmitsOnlyItsOwnKeys(t *testing.T) {
-	list := orgs.Found(t, orgs.WithFlags("--closed"), orgs.WithUp())
+	list := orgs.Found(t, orgs.WithUp())
 	alice, bob, carol := list[0], list[1], list[2]
 	pass := func(line string) {
-		id := alice.Run("concordat gov " + line + " --vote --output id").Exits(0).Out
-		bob.Run("concordat gov vote " + strings.TrimSpace(id)).Exits(0).Prints("Accepted")
+		const accept = " --accept ReaderAdded,StrangersRead "
+		id := alice.Run("concordat gov " + line + accept + "--vote --output id").Exits(0).Out
+		bob.Run("concordat gov vote" + accept + strings.TrimSpace(id)).Exits(0).Prints("Accepted")
 	}
 	expect := func(o *orgs.Org, name string, isAdmitted bool) {
 		t.Helper()
@@ -68,7 +70,7 @@ func TestAClosedServiceAdmitsOnlyItsOwnKeys(t *testing.T) {
 	for _, name := range files {
 		fixture.Check(t, os.Rename(carol.Path(name), carol.Path(name+".away")))
 	}
-	carol.Run("concordat backup run none").Fails().PrintsStderr("closed this service")
+	carol.Run("concordat backup run none").Fails().PrintsStderr("is closed to strangers")
 	for _, name := range files {
 		fixture.Check(t, os.Link(carol.Path(name+".away"), carol.Path(name)))
 		carol.Run("concordat backup run backup").Exits(0)
@@ -107,7 +109,13 @@ func TestAClosedServiceAdmitsOnlyItsOwnKeys(t *testing.T) {
 	expect(alice, "", false)
 
 	pass("new set_reader --name carol --cert ../carol/member_cert.pem")
-	pass("expel carol")
+	authority = fixture.File(t, bob.Path("ca_cert.pem"))
+	pass("expel carol") // on this platform she may have the key of the authority
+	for _, o := range []*orgs.Org{alice, bob} {
+		service.Wait(t, o.Name+" has the new authority", func() bool {
+			return !bytes.Contains(fixture.File(t, o.Path("ca_cert.pem")), authority)
+		})
+	}
 	expect(carol, "member", false)
 	expect(carol, "operator", false)
 	pass("new remove_closed_service")

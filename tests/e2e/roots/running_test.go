@@ -42,12 +42,12 @@ func TestARecoveryBesideTheRunningService(t *testing.T) {
 
 	const risk = "you accept that two services are open"
 	id := proposalID.FindString(alice.runAsMember(two, 0, risk, "gov", "propose", opening, "--vote", accept))
-	bob.runAsMember(two, 4, runs, "gov", "vote", id, "--accept-fork", "00000000")
-	offline := []string{"gov", "vote", "--url", two.url, "--service-cert", two.cert}
+	bob.runAsMember(two, 4, runs, "gov", "vote", id, "--accept-fork", "00000000", "--accept", "Recovery")
+	offline := []string{"gov", "vote", "--accept", "Recovery", "--url", two.url, "--service-cert", two.cert}
 	bob.run(0, "", append(offline, id, "--member-cert", bob.cert(), "--prepare", "vote.json")...)
 	fixture.Write(t, bob.file("signature"), "never sent")
 	bob.run(4, runs, append(offline, "--finish", "vote.json", "--signature", "signature")...)
-	bob.runAsMember(two, 0, "Accepted", "gov", "vote", id, accept)
+	bob.runAsMember(two, 0, "Accepted", "gov", "vote", id, accept, "--accept", "Recovery")
 	for _, o := range []*org{alice, bob} {
 		o.submitShare(two, 4, runs)
 		o.submitShare(two, 0, risk, accept)

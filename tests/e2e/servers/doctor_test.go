@@ -42,7 +42,7 @@ func TestDoctorNamesEachMissAndItsCommandMendsIt(t *testing.T) {
 	alice.Run("concordat doctor --except none").Exits(2)
 	alice.Run("concordat gov new remove_certificate_renewal --vote").Exits(0)
 	fixture.SlicesEqual(t, listMisses(alice), []string{
-		"platform", "nodes", "features", "features", "rules", "followers", "backups", "keys",
+		"platform", "nodes", "rules", "followers", "backups", "keys",
 	})
 
 	for _, c := range readChecklist(alice) {
@@ -54,7 +54,7 @@ func TestDoctorNamesEachMissAndItsCommandMendsIt(t *testing.T) {
 		fixture.Check(t, os.Rename(alice.Path(name), alice.Path("../"+name)))
 	}
 	left := listMisses(alice)
-	fixture.SlicesEqual(t, left, []string{"platform", "nodes", "features", "followers"})
+	fixture.SlicesEqual(t, left, []string{"platform", "nodes", "followers"})
 	except := " --except " + strings.Join(left, ",")
 	alice.Run("concordat doctor --strict" + except).Exits(0)
 

@@ -26,13 +26,13 @@ func TestAnExpulsionEndsTheLeaversOwnAccessAndNamesTheRest(t *testing.T) {
 	} {
 		carol.Run("concordat gov new " + action + " --add-to access.json").Exits(0)
 	}
-	pass(t, carol, bob, "concordat gov propose access.json")
+	pass(t, carol, bob, "concordat gov propose access.json --accept ReaderAdded,TablesDisclosed")
 	pass(t, bob, alice, "concordat gov new set_user --cert ../carol/auditor_cert.pem")
 
 	alice.Run("concordat gov expel carol --dry-run --search-time 0").Exits(0).PrintsStderr("all stay")
 	alice.Run("concordat gov expel carol --dry-run --end-all").Exits(0).
 		PrintsStderr(`reader "auditor" ends`, `grant "audit" ends`)
-	proposed := alice.Run("concordat gov expel carol --vote").Exits(0).PrintsStderr(
+	proposed := alice.Run("concordat gov expel carol --keep-authority --vote").Exits(0).PrintsStderr(
 		`reader "carol-monitor" ends`, `user "carol-clerk `, `login.carol.example" ends`,
 		`reader "auditor" STAYS`, `grant "audit" STAYS`)
 	fixture.Equal(t, strings.Contains(proposed.Errs, `user "auditor`), false, "Bob has proposed it")

@@ -21,7 +21,8 @@ var proposalID = regexp.MustCompile(`(?m)^[0-9a-f]{64}`)
 func pass(t *testing.T, proposer, voter *orgs.Org, line string) fixture.CommandResult {
 	t.Helper()
 	proposed := proposer.Run(line + " --vote").Exits(0)
-	await(t, voter, "concordat gov vote "+proposalID.FindString(proposed.Out), "Accepted")
+	accepted := regexp.MustCompile(` --accept \S+`).FindString(line)
+	await(t, voter, "concordat gov vote "+proposalID.FindString(proposed.Out)+accepted, "Accepted")
 	return proposed
 }
 

@@ -101,11 +101,11 @@ func TestFaultsOfNamesCostOnlyTime(t *testing.T) {
 		o.Run("concordat init member " + o.Name).Exits(0)
 		o.Address = fmt.Sprintf("%s.banks.test:%d", o.Name, port)
 	}
-	line := "concordat init service ../*/*.card"
+	line := "concordat init service ../*/*.card --platform virtual"
 	for _, o := range list {
 		o.Run(line + " --bind 127.0.0.1 --address " + o.Address).Exits(0)
 		o.Boot()
-		line = "concordat join ../alice/service.invitation --yes"
+		line = "concordat join ../alice/service.invitation --yes --allow virtual"
 	}
 	alice, carol := list[0], list[2]
 	for _, o := range list {

@@ -19,6 +19,7 @@ import (
 	"concordat/governance/constitution"
 	"concordat/js-apps/bundle"
 	"concordat/node/client"
+	"concordat/node/tools/develop/appdefaults"
 	"concordat/node/tools/develop/appfolder"
 	"concordat/node/tools/develop/sandbox"
 	"concordat/tests/robustness/disk"
@@ -130,7 +131,7 @@ func (o *Options) appBuilder() func() (*bundle.Bundle, error) {
 		return nil
 	}
 	return func() (*bundle.Bundle, error) {
-		return new(appfolder.Reader).Read(context.Background(), o.App)
+		return asWritten.Read(context.Background(), o.App)
 	}
 }
 
@@ -240,7 +241,7 @@ func (c *Cluster) addLiveNode(n *sandbox.Node) {
 
 // Deploy deploys the current content of the app's folder by vote.
 func (c *Cluster) Deploy(ctx context.Context) error {
-	b, err := new(appfolder.Reader).Read(ctx, c.opts.App)
+	b, err := asWritten.Read(ctx, c.opts.App)
 	if err != nil {
 		return err
 	}
@@ -452,3 +453,6 @@ func (c *Cluster) Stop() error {
 	}
 	return errors.Join(c.box.Stop(), c.closeNetwork())
 }
+
+// asWritten reads apps without the defaults of the tools, so that tests choose what a node does.
+var asWritten = &appfolder.Reader{Form: appdefaults.AsWritten}

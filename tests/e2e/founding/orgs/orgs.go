@@ -4,6 +4,7 @@ package orgs
 
 import (
 	"cmp"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"os"
@@ -93,7 +94,9 @@ func runPage(t testing.TB, list, running []*Org, page manual.Page) (lines []stri
 			proposal = m[1]
 			for _, o := range running { // no reader types faster than a node replicates
 				id := fixture.Must(ledger.ParseTxID(m[2]))(t)
-				fixture.Check(t, o.Client().WaitCommitted(t.Context(), id))
+				service.RetryUntil(t, o.Name+" has the vote", func() error { // the authority may change
+					return o.Client().WaitCommitted(t.Context(), id)
+				})
 			}
 		}
 	}
@@ -320,14 +323,28 @@ func (o *Org) LoseHome() { o.home = o.t.TempDir() }
 // Path returns the path of a file in the organisation's folder.
 func (o *Org) Path(name string) string { return filepath.Join(o.Dir, name) }
 
-// Client returns a client of the organisation's node that trusts only its ca_cert.pem of now.
+// Client returns a client of the organisation's node that trusts only its ca_cert.pem of now. It
+// presents the key of the operator or the member, if the folder has one.
 func (o *Org) Client() *client.Client {
 	o.t.Helper()
-	c := fixture.Must(client.New(client.Options{
+	options := client.Options{
 		URL: "https://" + o.Address, ServiceCert: fixture.File(o.t, o.Path("ca_cert.pem")),
-	}))(o.t)
+		Identity: o.Identity(),
+	}
+	c := fixture.Must(client.New(options))(o.t)
 	o.t.Cleanup(c.Close)
 	return c
+}
+
+// Identity returns one that a closed service admits, or nil if the folder has none.
+func (o *Org) Identity() *tls.Certificate {
+	for _, name := range []string{"operator", "node/operator", "member"} {
+		pair, err := tls.LoadX509KeyPair(o.Path(name+"_cert.pem"), o.Path(name+"_privk.pem"))
+		if err == nil {
+			return &pair
+		}
+	}
+	return nil
 }
 
 // Process is a command in a terminal of its own.
