@@ -98,6 +98,10 @@ func (s *callState) afterAnswer(a *Answer) step {
 	namesTx := a.Header.Get(TxIDHeader) != ""
 	wrote := a.Header.Get(WroteHeader)
 	notExecuted := a.Header.Get(executedHeader) == "no" && !namesTx
+	// The errors of the inference protocol have no code, so each refusal is tried in turn.
+	refuses := func(code string) bool {
+		return notExecuted && (is(http.StatusBadRequest, code) || is(http.StatusBadRequest, ""))
+	}
 	switch {
 	case !s.writes && a.Status == http.StatusAccepted && a.Header.Get("Retry-After") != "":
 		return stepPoll
@@ -116,10 +120,10 @@ func (s *callState) afterAnswer(a *Answer) step {
 		return stepRefuse
 	case notExecuted && isRedirect(a):
 		return stepRedirect
-	case is(http.StatusBadRequest, "NotProvable") && notExecuted && s.writes && s.proof:
+	case refuses("NotProvable") && s.writes && s.proof:
 		s.proof = false
 		return stepResend
-	case is(http.StatusBadRequest, "NotIdempotent") && notExecuted && s.key != "":
+	case refuses("NotIdempotent") && s.key != "":
 		if s.needsKey() {
 			return stepGiveUp
 		}

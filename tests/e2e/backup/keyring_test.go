@@ -38,7 +38,7 @@ func (s keyringService) status() *keyring.Status {
 // voteGrace returns the new file that each change of the grace period brings, as an erasure does.
 func (s keyringService) voteGrace(seconds uint64) (current keyring.Name) {
 	s.runSection("## Switch erasure on", "7d", fmt.Sprint(seconds, "s"),
-		"concordat gov vote ", "concordat gov vote --accept GraceShort ", "--vote", "--vote --accept GraceShort")
+		"concordat gov vote ", "concordat gov vote --accept GraceShort,KeyringPublic ", "--vote", "--vote --accept GraceShort,KeyringPublic")
 	for _, o := range s.orgs {
 		node := o.Client()
 		service.Wait(s, "the node of "+o.Name+" serves the new file", func() bool {

@@ -68,7 +68,8 @@ func (w *testService) passPlanStep(text, file string) {
 	if !strings.HasPrefix(next.Text, text) {
 		w.Fatalf("the next step is %+v, want %q", next, text)
 	}
-	w.runShell(append(next.Commands, "concordat gov propose "+file+" --vote"+memberFlags)...)
+	w.runShell(append(next.Commands, "concordat gov propose "+file+
+		" --vote --accept NodesWithoutVote"+memberFlags)...)
 }
 
 // runShell runs lines as a person would, in the folder with the consortium's files.

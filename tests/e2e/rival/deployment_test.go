@@ -17,7 +17,7 @@ func TestAnAppThatCannotLoadIsRefusedNamedAndTakenBack(t *testing.T) {
 	propose := func(flags string) string {
 		return strings.TrimSpace(alice.Run("concordat app deploy --vote --output id " + flags).Exits(0).Out)
 	}
-	alice.Run("concordat app new notes").Exits(0)
+	alice.Run("concordat app new notes --library=false").Exits(0)
 	digest := strings.TrimSpace(alice.Run("concordat app digest notes").Exits(0).Out)
 	bob.Run("concordat gov vote " + propose("notes")).Exits(0)
 	alice.Run("concordat app deploy --previous").Exits(1).PrintsStderr("no earlier app")

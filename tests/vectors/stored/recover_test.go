@@ -32,7 +32,7 @@ func (r *recording) recoverFromTheDisk() {
 	node := r.Start(line)
 	node.WaitOutput(isRecovering)
 	fixture.Contains(r.t, node.Output(), "starting from a snapshot")
-	r.run("gov new transition_service_to_open --vote --accept SilentNodes", r.url(),
+	r.run("gov new transition_service_to_open --vote --accept SilentNodes,Recovery", r.url(),
 		"--service-cert node/service_cert.pem --member-cert member_cert.pem --member-key member_privk.pem")
 	r.trustSuccessor()
 	r.checkRows()

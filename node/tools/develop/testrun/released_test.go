@@ -9,7 +9,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"concordat/node/tools/develop/appdefaults"
+	"concordat/node/tools/develop/appfolder"
 	"concordat/tests/fixture"
 	"concordat/tests/revision"
 )
@@ -33,7 +36,10 @@ func releasedSample(t *testing.T, name, test string) *Suite {
 	fixture.Tree(t, dir, map[string]string{
 		"test/a.test.js": test, "next/app.json": string(fixture.File(t, today, "app.json")),
 	})
-	return fixture.Must(load(t, dir))(t)
+	asReleased := appfolder.Reader{Form: appdefaults.AsWritten}
+	s := fixture.Must(Load(t.Context(), dir, fixture.Must(asReleased.Read(t.Context(), dir))(t)))(t)
+	s.Timeout = 10 * time.Minute
+	return s
 }
 
 func TestTheReleasedSamplesGaveEachSecretAway(t *testing.T) {

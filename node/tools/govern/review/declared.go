@@ -73,7 +73,8 @@ func declaredEndpoints(appJSON []byte) map[string]string {
 
 // hasEndpointsOf compares with an app.json as it is, and with the defaults of a deployment.
 func (a *App) hasEndpointsOf(appJSON []byte) bool {
-	safe, _, err := appdefaults.Apply(&bundle.Bundle{Metadata: appJSON}, appdefaults.Safe)
+	spread := &bundle.Bundle{Metadata: bundle.SpreadSettings(appJSON)}
+	safe, _, err := appdefaults.Apply(spread, appdefaults.Safe)
 	return maps.Equal(declaredEndpoints(appJSON), a.Endpoints) ||
 		err == nil && maps.Equal(declaredEndpoints(safe.Metadata), a.Endpoints)
 }
