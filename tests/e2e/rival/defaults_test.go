@@ -161,6 +161,13 @@ func TestADangerStopsEachWayToAYes(t *testing.T) {
 	for _, alarm := range []string{"WeakApp", "not those that the code declares"} {
 		fixture.Equal(t, strings.Contains(plain.Out+plain.Errs, alarm), false, plain)
 	}
+	for _, top := range []string{"", `"confidential": true,`} { // the same rows, in another order
+		same := service.WriteApp(t, `{`+top+`"endpoints": {"/a": {"post": {"js_module": "m.js",
+			"js_function": "f", "mode": "readwrite", "authn_policies": ["user_cert"]}}}}`,
+			"export const f = () => ({});")
+		id := alice.Run("concordat app deploy --vote --output id " + same).Exits(0).Out
+		bob.Run("concordat gov vote --url https://" + alice.Address + " " + id).Exits(0).Prints("Accepted")
+	}
 	alice.Run("concordat keygen --name dave").Exits(0)
 	const app = `{"endpoints": {"/a": {"post": {"js_module": "m.js", "js_function": "f",
 		"mode": "readwrite", "authn_policies": ["user_cert"]}}}, "confidential": false}`
@@ -169,7 +176,7 @@ func TestADangerStopsEachWayToAYes(t *testing.T) {
 		"gov new set_reader --name dave --cert dave_cert.pem": "ReaderAdded",
 		"gov new remove_closed_service":                       "StrangersRead",
 		"gov new set_recovery_threshold --threshold 1":        "ThresholdLowered,DecryptsAlone",
-		"app deploy " + weak:                                  "WeakApp",
+		"app deploy " + weak:                                  "LessConfidential,WeakApp",
 	} {
 		before := alice.Run("concordat gov show --output json").Exits(0).Out
 		alice.Run("concordat " + line + " --vote").Exits(4).PrintsStderr("--accept " + danger)

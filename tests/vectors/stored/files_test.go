@@ -80,7 +80,7 @@ func (r *recording) useUnits() {
 	for unit, lines := range map[string][]string{
 		"concordat": {
 			"node --check --config " + root + "/etc/concordat/alice.json",
-			"ledger verify node/ledger --receipt " + r.Path("../user/last.json") + " " + r.trust(),
+			"ledger verify node/ledger --at-least none --receipt " + r.Path("../user/last.json") + " " + r.trust(),
 		},
 		"concordat-follow": {"follow https://" + r.Address + " --into follower --once"},
 		"concordat-backup": {"backup run backup " + r.url()},

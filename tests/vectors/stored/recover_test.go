@@ -183,14 +183,14 @@ func (r *recording) checkLibraryRows() {
 
 // checkBuiltins switches each on again. 0.3.0 stored Azure's request ids under other digests.
 func (r *recording) checkBuiltins() {
-	r.run("gov new remove_js_app --vote")
+	r.run("gov new remove_js_app --vote --accept LessConfidential")
 	r.run("gov new set_builtin_app --name ledger --vote")
 	r.await("'/app/transactions?collectionId=rent&tag=paid'", "May: 900")
 	r.run(`call --include '/app/transactions?collectionId=rent&tags=paid'`,
 		`-d '{"contents": "May: 900"}'`,
 		"-H 'x-ms-client-request-id: 3f2b8c1e-5a47-4d09-9b6e-7c1d2e3f4a5b'", r.as("dave")).
 		Prints(isReplayed)
-	r.run("gov new set_builtin_app --name transparency --vote")
+	r.run("gov new set_builtin_app --name transparency --vote --accept BuiltinAppEnds")
 	r.await("'/entries/txIds?subject=tool.txt'", `"transactionIds":["`)
 }
 

@@ -100,6 +100,10 @@ func (t codeTable) replaceIn(p *client.Preview) (differing []string) {
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(reported)) {
+		if row, has := t.new[key]; has && t.name == tables.EndpointsTable &&
+			normalizeJSON(reported[key].New) == row {
+			continue // only the order of its properties changes
+		}
 		rows, disputed[key] = append(rows, reported[key]), true
 	}
 	if p.Changes[i].Rows = rows; len(rows) == 0 {
