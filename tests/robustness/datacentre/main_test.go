@@ -58,10 +58,11 @@ func found(t *testing.T, options ...orgs.Option) *consortium {
 // pass has a majority vote for a proposal.
 func (c *consortium) pass(command string) {
 	c.t.Helper()
-	id := strings.TrimSpace(c.all[0].Run("concordat gov " + command + " --vote --output id").
+	const accept = " --accept NodesWithoutVote"
+	id := strings.TrimSpace(c.all[0].Run("concordat gov " + command + " --vote --output id" + accept).
 		Exits(0).Out)
 	for _, o := range c.all[1 : len(c.all)/2+1] {
-		o.Run("concordat gov vote " + id + " --url https://" + c.all[0].Address).Exits(0)
+		o.Run("concordat gov vote " + id + accept + " --url https://" + c.all[0].Address).Exits(0)
 	}
 }
 

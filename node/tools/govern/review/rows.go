@@ -100,8 +100,8 @@ func (t codeTable) replaceIn(p *client.Preview) (differing []string) {
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(reported)) {
-		if row, has := t.new[key]; has && t.name == tables.EndpointsTable &&
-			normalizeJSON(reported[key].New) == row {
+		same := client.PreviewRow{Key: key, Change: "changed"}
+		if t.name == tables.EndpointsTable && t.rowsAgree(&same, new(reported[key]), true) {
 			continue // only the order of its properties changes
 		}
 		rows, disputed[key] = append(rows, reported[key]), true
