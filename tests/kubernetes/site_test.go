@@ -157,7 +157,8 @@ func (s *site) start(lines string) (wait func() string) {
 // forward runs the manual's lines for the way to the follower until the test ends. kubectl notices
 // the end of a pod only with the next connection, for which a reader would repeat a command.
 func (s *site) forward(lines string) {
-	fixture.Background(s.t, func(ctx context.Context) { _ = s.command(ctx, lines).Run() })
+	again := "until " + strings.TrimSpace(lines) + "; do sleep 2; done"
+	fixture.Background(s.t, func(ctx context.Context) { _ = s.command(ctx, again).Run() })
 	fixture.Background(s.t, func(ctx context.Context) {
 		for ctx.Err() == nil {
 			if c, err := net.Dial("tcp", "127.0.0.1:"+s.followerPort); err == nil {

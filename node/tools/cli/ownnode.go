@@ -39,7 +39,7 @@ func (a *app) applyProfileAndShortcut(c *cobra.Command) error {
 		p := findProfile()
 		isChecked := p != nil && a.ProfileStore().CheckFolder(".", p) == nil
 		switch {
-		case isChecked && named != nil: // it gave way to another certificate: no voting key for that
+		case isChecked && named != nil: // it gave way to another certificate, so no voting key
 			return &profile.Profile{MemberCert: p.MemberCert, Memory: p.Memory}
 		case isChecked:
 			return p

@@ -30,8 +30,8 @@ func (a *App) AcceptDangers(ctx context.Context, accepted Accepted, list []clien
 	return a.Accept(ctx, accepted, check, review.Dangers(list)...)
 }
 
-// AcceptDangers is that of App for a proposal that may end a recovery. If the member has a follower,
-// its root tells whether that loses data, and GuardBallot refuses a loss.
+// AcceptDangers is that of App for a proposal that may end a recovery. If the member has a
+// follower, its root tells whether that loses data, and GuardBallot refuses a loss.
 func (m *MemoryFlags) AcceptDangers(ctx context.Context, a *App, member string,
 	list []client.Warning) error {
 	g := guard.Guard{Memory: m.Path, Registry: a.FollowerRegistry(), MemberID: member}
