@@ -32,7 +32,7 @@ func (a *app) applyProfileAndShortcut(c *cobra.Command) error {
 	}))
 	c.SetContext(a.WithReaderKeys(c, func() *profile.Profile {
 		named := c.Flag("profile")
-		if active != nil || named != nil && named.Changed {
+		if active != nil || named != nil && (named.Changed || a.Env("CONCORDAT_PROFILE") != "") {
 			return active
 		}
 		// A folder may come from anywhere, so its signer counts only once it is checked.
